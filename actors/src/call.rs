@@ -10,7 +10,7 @@ mod announcing;
 mod dtmf;
 mod dtmf_sender;
 mod ending;
-mod hearing;
+mod audio;
 mod ivr;
 mod recording;
 

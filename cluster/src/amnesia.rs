@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use strowger_supervisor::task;
 
-use crate::beat;
+use crate::ticker;
 use crate::core::Core;
 use crate::error::{CallError, StoreError};
 use crate::event::FenceReason;
@@ -335,7 +335,7 @@ pub async fn check(core: Arc<Core>) {
 
 /// Periodically reports this node's position to the other members, and fences it if one detects data loss.
 pub async fn report_periodically(core: Arc<Core>) {
-    let mut ticks = beat::aligned_interval(limits::AMNESIA_REPORT_INTERVAL);
+    let mut ticks = ticker::aligned_interval(limits::AMNESIA_REPORT_INTERVAL);
     while core.next_tick(&mut ticks).await {
         let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
         core.peers_with_lost_data.lock().retain(|node| members.contains(node));

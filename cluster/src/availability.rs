@@ -17,7 +17,7 @@ use crate::core::Core;
 use crate::store::Store;
 use crate::transport::Transport;
 use crate::transport::wire::StreamKind;
-use crate::{Cluster, beat, limits};
+use crate::{Cluster, ticker, limits};
 
 /// Why a node must not serve reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -218,7 +218,7 @@ pub(crate) async fn report_periodically(core: Arc<Core>) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     core.availability.started.cancel();
-    let (mut ticks, mut events) = (beat::aligned_interval(limits::PROGRESS_INTERVAL), core.events.subscribe());
+    let (mut ticks, mut events) = (ticker::aligned_interval(limits::PROGRESS_INTERVAL), core.events.subscribe());
     let mut was_unavailable = false;
     loop {
         tokio::select! {

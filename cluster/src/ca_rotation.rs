@@ -20,7 +20,7 @@ use crate::core::Core;
 use crate::error::{CaError, CallError};
 use crate::identity::{CaSet, CaStep, Keyring};
 use crate::transport::wire::StreamKind;
-use crate::{Cluster, Liveness, admission, beat, limits};
+use crate::{Cluster, Liveness, admission, ticker, limits};
 
 /// The version of each member's [`CaSet`]; `None` without a response.
 pub type CaVersions = BTreeMap<NodeNumber, Option<u64>>;
@@ -196,7 +196,7 @@ fn require_all(versions: &CaVersions, is_ready: impl Fn(u64) -> bool) -> Result<
 /// Pushes this node's set to members that have not confirmed it. Sends nothing before the first rotation.
 pub async fn replicate(core: Arc<Core>) {
     let mut confirmed: BTreeMap<NodeNumber, u64> = BTreeMap::new();
-    let mut ticks = beat::aligned_interval(limits::CA_PUSH_INTERVAL);
+    let mut ticks = ticker::aligned_interval(limits::CA_PUSH_INTERVAL);
     while core.next_tick(&mut ticks).await {
         let set = core.cas();
         let (version, install) = (set.version, CaRequest::Install(Box::new(set)));

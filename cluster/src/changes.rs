@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Cluster, beat};
+use crate::{Cluster, ticker};
 
 /// Under load, a sleeping job reevaluates its condition at most this often.
 const RECHECK: Duration = Duration::from_millis(500);
@@ -17,7 +17,7 @@ impl Cluster {
             if condition() {
                 return;
             }
-            let earliest = beat::aligned_deadline(RECHECK);
+            let earliest = ticker::aligned_deadline(RECHECK);
             if applied.changed().await.is_err() {
                 // The node is shutting down.
                 std::future::pending::<()>().await;

@@ -10,7 +10,7 @@ use crate::core::Core;
 use crate::event::Role;
 use crate::liveness::BootTime;
 use crate::raft::wall_clock_ms;
-use crate::{beat, limits, propose};
+use crate::{ticker, limits, propose};
 
 /// How often the leader compares cluster time with the voters' clocks.
 const STEER_INTERVAL: Duration = Duration::from_millis(250);
@@ -62,7 +62,7 @@ pub async fn steer(core: Arc<Core>) {
         if core.leader() != Some(core.node) || core.fenced_off.lock().is_some() {
             core.next_event(&mut events).await;
         } else if core.clock.is_synced() {
-            tokio::time::sleep_until(beat::aligned_deadline(STEER_INTERVAL)).await;
+            tokio::time::sleep_until(ticker::aligned_deadline(STEER_INTERVAL)).await;
         } else {
             tokio::time::sleep(START_INTERVAL).await;
         }

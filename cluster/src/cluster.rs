@@ -27,9 +27,9 @@ use crate::core::{self, Core};
 use crate::error::{CallError, MemberError, OpenError, StoreError};
 use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member};
 use crate::identity::{self, ClusterId, Identity, JoinToken};
-use crate::intake::ProposalQueue;
+use crate::proposal_queue::ProposalQueue;
 use crate::limits;
-use crate::liveness::{Peers, death, election, silence};
+use crate::liveness::{Peers, crash_detector, election, silence};
 use crate::propose::{ProposalOrigin, ProposalPriority};
 use crate::raft::backlog::MatchIndexes;
 use crate::raft::log::LogStore;
@@ -99,7 +99,7 @@ impl Cluster {
     fn open_boxed(config: ClusterConfig, machine: Box<dyn Machine>) -> Result<Self, OpenError> {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let lock = lock(&config.data_dir)?;
-        crate::store::fault::check_marker(&config.data_dir)?;
+        crate::store::error_latch::check_marker(&config.data_dir)?;
         // An entry passes through a dozen short tasks in sequence. A second worker would be woken by most of them and
         // find no work.
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -519,7 +519,7 @@ async fn start(
     let group = GroupId::FIRST;
     let settings = raft::settings(&config).map_err(OpenError::Raft)?;
     // Bind TCP and UDP first: an unreachable node must not touch its data.
-    let listener = death::bind(config.listen)?;
+    let listener = crash_detector::bind(config.listen)?;
     let transport = Transport::bind(identity.clone(), config.listen, config.moved.clone(), stop.clone())?;
     let store_dir = config.data_dir.join(STORE_DIR);
     let incarnations = identity::incarnations(&config.data_dir)?;
@@ -585,7 +585,7 @@ async fn start(
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
         heartbeats: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now()).with_timeout_factor(config.timing.silence_factor)),
-        watch_runtime: death::spawn_thread(store.threads(), stop.clone())?,
+        watch_runtime: crash_detector::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),
         proposal_queue: ProposalQueue::default(),
@@ -650,14 +650,14 @@ async fn bootstrap(core: &Arc<Core>) -> Result<(), OpenError> {
 fn spawn_tasks(core: &Arc<Core>, listener: std::net::TcpListener) {
     let (crashes, crash_rx) = mpsc::channel(limits::MEMBERS_MAX);
     let (silent, silent_rx) = mpsc::channel(limits::MEMBERS_MAX);
-    let watcher = death::Watcher {
+    let watcher = crash_detector::Watcher {
         member: core.watch_identity(),
         transport: core.transport.clone(),
         peers: core.peers.clone(),
         crashes,
         silent,
     };
-    let server = death::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
+    let server = crash_detector::serve_watchers(listener, watcher.member.clone(), core.stop.clone());
     core.watch_runtime.spawn(server);
     core.transport.start(core.clone());
     spawn("raft-metrics", core, move |core| core::follow_raft(core, watcher.clone()));

@@ -16,16 +16,16 @@ use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::availability::Availability;
-use crate::beat;
+use crate::ticker;
 use crate::cluster::PeerHandler;
 use crate::commits::CommitHistogram;
 use crate::config::ClusterConfig;
 use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness};
 use crate::identity::Identity;
-use crate::intake::ProposalQueue;
+use crate::proposal_queue::ProposalQueue;
 use crate::limits;
 use crate::liveness::clocks::ClockConverter;
-use crate::liveness::death::Watcher;
+use crate::liveness::crash_detector::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, silence, succession};
 use crate::raft::backlog::MatchIndexes;
@@ -113,7 +113,7 @@ impl Core {
         tokio::select! {
             () = self.stop.cancelled() => {}
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::aligned_deadline(limits::EVENT_TIMEOUT)) => {}
+            () = tokio::time::sleep_until(ticker::aligned_deadline(limits::EVENT_TIMEOUT)) => {}
         }
     }
 
@@ -328,7 +328,7 @@ struct LeaseGap {
 pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
     let mut revalidation: Option<tokio::task::JoinHandle<()>> = None;
-    let mut ticks = beat::aligned_interval(limits::LEASE_RENEWAL);
+    let mut ticks = ticker::aligned_interval(limits::LEASE_RENEWAL);
     // The leader of the previous tick's renewal, if this tick's may be skipped.
     let mut skippable_leader = None;
     while core.next_tick(&mut ticks).await {
@@ -466,7 +466,7 @@ fn watch_members(
 
 /// On the leader: detects expired leases and clock skew.
 pub async fn check_leases_and_clocks(core: Arc<Core>) {
-    let mut ticks = beat::aligned_interval(limits::LEASE_MARGIN);
+    let mut ticks = ticker::aligned_interval(limits::LEASE_MARGIN);
     let mut events = core.events.subscribe();
     let mut alarmed = BTreeSet::new();
     let mut last_step_down: Option<Instant> = None;
@@ -531,7 +531,7 @@ async fn step_down(core: &Core) {
 /// Gives up the lease and leadership while disk I/O is stalled. A node whose writes hang applies nothing, but as leader
 /// it would keep sending heartbeats, which need no disk.
 pub async fn watch_disk_stalls(core: Arc<Core>) {
-    let mut ticks = beat::aligned_interval(limits::DISK_CHECK_INTERVAL);
+    let mut ticks = ticker::aligned_interval(limits::DISK_CHECK_INTERVAL);
     while core.next_tick_even_if_fenced(&mut ticks).await {
         let stalled = core.store.oldest_write_age() > limits::DISK_STALL_MAX;
         if core.stalled.swap(stalled, Ordering::Relaxed) == stalled {

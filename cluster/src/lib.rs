@@ -32,7 +32,7 @@
 mod admission;
 mod amnesia;
 mod availability;
-pub mod beat;
+pub mod ticker;
 mod ca_rotation;
 mod changes;
 mod clock;
@@ -48,11 +48,11 @@ pub mod event;
 #[cfg(test)]
 mod frozen;
 pub mod identity;
-mod intake;
+mod proposal_queue;
 pub mod journal;
 pub mod limits;
 mod liveness;
-mod lobby;
+mod pre_auth;
 pub mod log_copy;
 mod membership;
 pub mod offline;

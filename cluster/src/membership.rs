@@ -12,7 +12,7 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 
-use crate::beat;
+use crate::ticker;
 use crate::core::Core;
 use crate::error::{CallError, MemberError};
 use crate::event::{FenceReason, Liveness, Member, Role};
@@ -245,7 +245,7 @@ impl Core {
 }
 
 pub async fn promote_learners(core: Arc<Core>) {
-    let mut ticks = beat::aligned_interval(PROMOTION_INTERVAL);
+    let mut ticks = ticker::aligned_interval(PROMOTION_INTERVAL);
     while core.next_tick_even_if_fenced(&mut ticks).await {
         core.transport.close_removed(|node| core.is_removed_node(node));
         if core.leader() != Some(core.node) || !core.config.promote {
@@ -283,7 +283,7 @@ pub async fn promote_learners(core: Arc<Core>) {
 /// Announces this node whenever the membership lacks it or its current address.
 pub async fn announce_self(core: Arc<Core>) {
     let mut hint = None;
-    let mut ticks = beat::aligned_interval(HELLO_INTERVAL);
+    let mut ticks = ticker::aligned_interval(HELLO_INTERVAL);
     let mut events = core.events.subscribe();
     let mut attempt = 0_usize;
     while core.next_tick_even_if_fenced(&mut ticks).await {

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use crate::core::Core;
 use crate::cpu_load::CpuLoad;
 use crate::error::CallError;
-use crate::intake::{ProposalLoad, ProposalQueue};
+use crate::proposal_queue::{ProposalLoad, ProposalQueue};
 use crate::limits;
 use crate::liveness::BootTime;
 use crate::raft::{EntryData, InternalCommand, InternalReply, Payload, Replies};

@@ -18,7 +18,7 @@ use crate::event::FenceReason;
 use crate::identity::{BootstrapReply, BootstrapRequest, fingerprint};
 use crate::limits;
 use crate::liveness::BootTime;
-use crate::liveness::death::{Greeting, WatchIdentity};
+use crate::liveness::crash_detector::{Greeting, WatchIdentity};
 use crate::liveness::election::Position;
 use crate::raft::messages::{AppendEntriesResponse, VoteRequest};
 use crate::raft::network::SnapshotHeader;

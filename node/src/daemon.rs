@@ -16,7 +16,7 @@ use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_analytics::statistics::mos::MosHistogram;
-use strowger_audio::speech::sounds::AudioCache;
+use strowger_audio::speech::cache::AudioCache;
 use strowger_audio::speech::tts::{self, TtsEngine};
 use strowger_background::crm::{connector, segmentation, sync};
 use strowger_background::notifications::{voicemail, webhooks};
@@ -37,7 +37,7 @@ use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::certificate::{Certificate, Certificates};
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::{self, DiskWatch};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::lookup::Lookups;
 use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
@@ -700,7 +700,7 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     // Leases are only safe if all nodes use the same timing, so this is not an operator setting.
     if cfg!(debug_assertions) && std::env::var_os("STROWGER_STRETCH_LEASES").is_some() {
         settings.timing = Timing::STRETCHED;
-        strowger_cluster::beat::slow_down();
+        strowger_cluster::ticker::slow_down();
     }
     let files = descriptors::fd_budget().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);

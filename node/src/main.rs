@@ -7,7 +7,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use strowger_analytics::query;
 use strowger_node::daemon;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{Exit, OperatorError, code};
+use strowger_platform::operator_error::{Exit, OperatorError, code};
 use strowger_platform::{logging, systemd};
 use strowger_tools::backup::migrate::{self, MigrateOptions};
 use strowger_tools::backup::{BackupOptions, RestoreOptions};

@@ -6,8 +6,8 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
 use crate::poll::{DEADLINE, poll_until};
-use crate::programs;
-use crate::unpacked::DebPackage;
+use crate::binaries;
+use crate::deb_package::DebPackage;
 
 /// The modules needed for phones, trunks and queues. Others would need their own configuration files.
 const MODULES: &[&str] = &[
@@ -107,7 +107,7 @@ impl Asterisk {
     /// Runs an Asterisk CLI command and returns its output.
     pub fn command(&self, line: &str) -> String {
         let mut command = command(&self.package, &self.temp_dir);
-        programs::run(command.args(["-r", "-x", line])).1
+        binaries::run(command.args(["-r", "-x", line])).1
     }
 
     /// Replaces a configuration file. It takes effect on the next reload.

@@ -3,13 +3,13 @@
 mod capacity;
 pub mod conditions;
 pub mod documents;
-mod figure;
+mod metric;
 mod guard;
 pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use figure::{BenchMetric, Notes, record, recorded};
+pub use metric::{BenchMetric, Notes, record, recorded};
 pub use guard::{
     EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
@@ -50,7 +50,7 @@ pub fn scale_factor() -> f64 {
 
 /// Lets the running section finish, but excludes it from publication.
 pub fn withhold(reason: impl Into<String>) {
-    figure::notes().blockers.insert(reason.into());
+    metric::notes().blockers.insert(reason.into());
 }
 
 /// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,

@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use crate::poll::{DEADLINE, eventually, poll_until};
-use crate::programs;
+use crate::binaries;
 
 /// Scrolls to an element and returns its centre, unless something covers it.
 const LOCATE: &str = "(element) => {
@@ -42,7 +42,7 @@ pub struct Browser {
 
 /// Installs the browser if it is missing, and returns its path. Reports a skip and returns `None` if it is unavailable.
 pub fn install() -> Option<PathBuf> {
-    let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
+    let mut setup = Command::new(binaries::repository().join("packaging/setup.sh"));
     let installed = setup.arg("browser").stderr(Stdio::inherit()).output();
     let installed = installed.expect("setup.sh runs");
     if !installed.status.success() {
@@ -57,8 +57,8 @@ pub fn install() -> Option<PathBuf> {
 pub fn axe_source() -> &'static str {
     static SOURCE: OnceLock<String> = OnceLock::new();
     SOURCE.get_or_init(|| {
-        let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
-        let (code, path, error) = programs::run(setup.arg("axe"));
+        let mut setup = Command::new(binaries::repository().join("packaging/setup.sh"));
+        let (code, path, error) = binaries::run(setup.arg("axe"));
         assert_eq!(code, 0, "{error}");
         std::fs::read_to_string(path.trim()).expect("axe-core is installed")
     })

@@ -21,7 +21,7 @@ use crate::poll::{DEADLINE, eventually};
 use crate::process::{Process, run_to_completion, wait_for_exit};
 use crate::tone;
 use crate::usage;
-use crate::{daemon, programs};
+use crate::{daemon, binaries};
 
 /// The tone of the greeting in the test sites.
 pub const GREETING_HZ: u32 = 350;
@@ -79,7 +79,7 @@ impl Cluster {
 
     /// As [`Self::start_with`]; `prepare` returns environment variables for the nodes.
     pub fn start_with_env(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
-        Self::start_with_binaries(&programs::dir(), site, prepare)
+        Self::start_with_binaries(&binaries::dir(), site, prepare)
     }
 
     /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarts use the binaries under
@@ -108,7 +108,7 @@ impl Cluster {
 
     /// As [`Cluster::start_with_env`] with this many nodes.
     pub fn sized_with_env(nodes: u8, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
-        Self::with_nodes(nodes, &programs::dir(), site, prepare)
+        Self::with_nodes(nodes, &binaries::dir(), site, prepare)
     }
 
     fn with_nodes(
@@ -117,11 +117,11 @@ impl Cluster {
         site: &str,
         prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
     ) -> Self {
-        let mut daemon = Command::new(programs::path_in(bin_dir, "strowgerd"));
+        let mut daemon = Command::new(binaries::path_in(bin_dir, "strowgerd"));
         let network = Network::isolated();
         let dir = tempfile::tempdir().expect("temporary directory");
         let site_dir = dir.path().join("site");
-        copy_dir(&programs::fixture("sites"), &site_dir);
+        copy_dir(&binaries::fixture("sites"), &site_dir);
         tone::write_wav(&site_dir.join("hello.wav"), GREETING_HZ, 1);
         tone::write_wav(&site_dir.join("hold.wav"), MUSIC_HZ, 3);
         daemon.envs(prepare(&site_dir));
@@ -138,12 +138,12 @@ impl Cluster {
     pub fn sample() -> Self {
         let network = Network::isolated();
         let dir = tempfile::tempdir().expect("temporary directory");
-        Self::launch_without_traffic(network, dir, &[], programs::strowgerd())
+        Self::launch_without_traffic(network, dir, &[], binaries::strowgerd())
     }
 
     /// As [`Self::sample`], with synthetic history. `prepare` returns environment variables for the nodes.
     pub fn sample_with_history(nodes: u8, prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
-        let (network, mut daemon) = (Network::isolated(), programs::strowgerd());
+        let (network, mut daemon) = (Network::isolated(), binaries::strowgerd());
         let dir = tempfile::tempdir().expect("temporary directory");
         daemon.envs(prepare());
         Self::launch_without_traffic(network, dir, &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()], daemon)
@@ -152,7 +152,7 @@ impl Cluster {
     /// One node with the sample site, its history and simulated traffic.
     pub fn sample_with_traffic() -> Self {
         let dir = tempfile::tempdir().expect("temporary directory");
-        Self::launch(Network::isolated(), dir, &[OsStr::new("--nodes=1")], programs::strowgerd())
+        Self::launch(Network::isolated(), dir, &[OsStr::new("--nodes=1")], binaries::strowgerd())
     }
 
     fn launch_without_traffic(network: Network, dir: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
@@ -232,12 +232,12 @@ impl Cluster {
 
     /// Runs a CLI command against the cluster. Returns the exit code, stdout and stderr.
     pub fn command(&self, arguments: &[&str]) -> (i32, String, String) {
-        programs::run(self.client().args(arguments))
+        binaries::run(self.client().args(arguments))
     }
 
     /// A CLI command with this cluster's API URLs and admin token.
     pub fn client(&self) -> Command {
-        let mut command = programs::strowger();
+        let mut command = binaries::strowger();
         command
             .env("STROWGER_API", self.ready.api.join(","))
             .env("STROWGER_TOKEN_FILE", self.dir().join("admin.token"));
@@ -257,7 +257,7 @@ impl Cluster {
 
     /// The JSON array printed by a list command.
     pub fn command_list(&self, arguments: &[&str]) -> Vec<Value> {
-        let (code, out, err) = programs::run(self.client().args(["--output", "json"]).args(arguments));
+        let (code, out, err) = binaries::run(self.client().args(["--output", "json"]).args(arguments));
         assert_eq!(code, 0, "strowger {}: {err}", arguments.join(" "));
         match serde_json::from_str(&out) {
             Ok(Value::Array(rows)) => rows,
@@ -282,7 +282,7 @@ impl Cluster {
     /// owner. Returns the time of the signal.
     pub fn kill(&mut self, number: u64) -> Instant {
         let killed_at = self.kill_process(number);
-        programs::remove_kernel_relay("lo", None);
+        binaries::remove_kernel_relay("lo", None);
         killed_at
     }
 

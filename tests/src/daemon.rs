@@ -8,7 +8,7 @@ use nix::unistd::Pid;
 
 use crate::api::Api;
 use crate::process::{Process, run_to_completion};
-use crate::programs;
+use crate::binaries;
 
 /// A running node, killed when dropped.
 pub struct Daemon {
@@ -38,7 +38,7 @@ pub fn run_subcommand(subcommand: &str, file: &Path, args: &[&str]) -> (i32, Str
 
 /// A `strowgerd` subcommand with a node file.
 pub fn command(subcommand: &str, file: &Path) -> Command {
-    let mut command = programs::strowgerd();
+    let mut command = binaries::strowgerd();
     command.arg(subcommand).arg("--config").arg(file);
     command
 }
@@ -51,7 +51,7 @@ impl Daemon {
 
     /// As [`Self::run`], with these environment variables.
     pub fn run_with(file: &Path, number: u64, environment: &[(&str, &str)]) -> Self {
-        let mut command = programs::strowgerd();
+        let mut command = binaries::strowgerd();
         command.envs(environment.iter().copied());
         Self::run_with_command(command, file, number)
     }

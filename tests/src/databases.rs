@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::poll::{DEADLINE, eventually};
 use crate::ports::free_port;
-use crate::programs;
+use crate::binaries;
 
 /// Debian's UID and GID for `nobody`.
 const NOBODY: u32 = 65_534;
@@ -39,7 +39,7 @@ pub struct Databases {
 /// Installs both if they are missing, and returns PostgreSQL's binary directory. Reports a skip and returns `None` if
 /// they are unavailable.
 pub fn install() -> Option<PathBuf> {
-    let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
+    let mut setup = Command::new(binaries::repository().join("packaging/setup.sh"));
     let installed = setup.arg("databases").stderr(Stdio::inherit()).output();
     let installed = installed.expect("setup.sh runs");
     if !installed.status.success() {
@@ -118,7 +118,7 @@ impl Databases {
     }
 
     fn run(&self, command: &mut Command) {
-        let (code, out, err) = programs::run(command);
+        let (code, out, err) = binaries::run(command);
         assert_eq!(code, 0, "{command:?}: {out}{err}");
     }
 
@@ -153,7 +153,7 @@ impl Databases {
             self.spawn(mariadb, Signal::SIGTERM);
         }
         eventually(DEADLINE, "PostgreSQL accepts connections", || {
-            let (code, ..) = programs::run(&mut self.client("pg_isready"));
+            let (code, ..) = binaries::run(&mut self.client("pg_isready"));
             (code == 0).then_some(())
         });
     }
@@ -175,7 +175,7 @@ impl Databases {
 
     /// The rows of a PostgreSQL query, as `psql -At` prints them; `None` if it fails.
     pub fn query(&self, sql: &str) -> Option<String> {
-        let (code, out, _) = programs::run(self.client("psql").args(["-XAtqc", sql]));
+        let (code, out, _) = binaries::run(self.client("psql").args(["-XAtqc", sql]));
         (code == 0).then(|| out.trim_end().to_owned())
     }
 

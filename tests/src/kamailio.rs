@@ -10,8 +10,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::poll::{DEADLINE, poll_until};
-use crate::programs;
-use crate::unpacked::DebPackage;
+use crate::binaries;
+use crate::deb_package::DebPackage;
 
 /// How long to wait for it to exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ impl Kamailio {
     /// and trusted CA certificate, under the names in `tls.cfg`.
     pub fn start(package: &DebPackage, dir: &Path, listen_addr: SocketAddr) -> Self {
         for name in ["proxy.cfg", "tls.cfg"] {
-            let from = programs::fixture(&format!("machines/{name}"));
+            let from = binaries::fixture(&format!("machines/{name}"));
             std::fs::copy(from, dir.join(name)).expect("writable directory");
         }
         Self::start_with_config(package, dir, listen_addr)

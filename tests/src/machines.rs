@@ -12,9 +12,9 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::apart::remove_stale_namespaces;
+use crate::netns_cluster::remove_stale_namespaces;
 use crate::poll::{DEADLINE, poll_until};
-use crate::programs::{self, ip};
+use crate::binaries::{self, ip};
 
 /// How long to wait for a killed container to exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,7 +54,7 @@ impl Lan {
     /// Builds any missing images, creates the network, and moves the calling thread into its namespace. Reports a skip
     /// and returns `None` if the host does not allow that.
     pub fn create() -> Option<Self> {
-        let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
+        let mut setup = Command::new(binaries::repository().join("packaging/setup.sh"));
         let output = setup.arg("machines").stderr(Stdio::inherit()).output();
         let output = output.expect("setup.sh runs");
         if !output.status.success() {
@@ -145,7 +145,7 @@ impl Machine {
             .arg("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .args(["DEBIAN_FRONTEND=noninteractive", "sh", "-c"])
             .arg(format!("cd /srv && {line}"));
-        programs::run(&mut command)
+        binaries::run(&mut command)
     }
 
     /// Writes a file on this machine.

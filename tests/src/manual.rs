@@ -1,6 +1,6 @@
 //! Extracts commands and files from the pages in `docs/`, so that tests follow the documented steps.
 
-use crate::programs::repository;
+use crate::binaries::repository;
 
 /// The text of a page.
 pub fn page(name: &str) -> String {

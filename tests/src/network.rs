@@ -5,7 +5,7 @@ use std::fs::File;
 
 use nix::sched::{CloneFlags, setns, unshare};
 
-use crate::programs;
+use crate::binaries;
 
 /// Exclusive use of the loopback addresses, until dropped.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ fn enter_namespace() -> Result<(), String> {
     let to_string = |error: nix::Error| error.to_string();
     let original = File::open("/proc/thread-self/ns/net").map_err(|error| error.to_string())?;
     unshare(CloneFlags::CLONE_NEWNET).map_err(to_string)?;
-    programs::ip("link set lo up").inspect_err(|_| {
+    binaries::ip("link set lo up").inspect_err(|_| {
         setns(&original, CloneFlags::CLONE_NEWNET).expect("setns back succeeds");
     })
 }

@@ -5,7 +5,7 @@
 //! digest, CANCEL, re-INVITE), and is independent of the product's signalling, so that the two cannot share a bug.
 
 pub mod carrier;
-pub mod lamp;
+pub mod blf;
 pub mod message;
 
 mod calls;

@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::poll::{DEADLINE, eventually, poll_until};
-use crate::programs;
+use crate::binaries;
 
 thread_local! {
     static HAS_PRODUCTION_LEASES: Cell<bool> = const { Cell::new(false) };
@@ -117,7 +117,7 @@ fn forward(output: impl Read + Send + 'static, lines: Sender<String>) {
 /// Runs a program that is expected to exit. Returns its exit code (124 on timeout), stdout and stderr.
 pub fn run_to_completion(command: &Command) -> (i32, String, String) {
     let seconds = (2 * DEADLINE).as_secs().to_string();
-    programs::run(&mut wrap(&["timeout", "--kill-after=5", &seconds], command))
+    binaries::run(&mut wrap(&["timeout", "--kill-after=5", &seconds], command))
 }
 
 /// `command`, with its environment, as the arguments of `wrapper`.

@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::programs::{run, strowgerd};
+use crate::binaries::{run, strowgerd};
 
 /// A directory with `site.toml` and `calls.csv`.
 pub struct Rehearsal(pub TempDir);

@@ -1,7 +1,7 @@
 //! The RTP endpoint of a test phone's call: sends a tone, and counts and analyses what arrives. In fax mode it sends
 //! and stores datagrams verbatim instead.
 
-mod light;
+mod pump;
 mod sdes;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::{Decoder, Encoder};
 
-pub use self::light::RtpPump;
+pub use self::pump::RtpPump;
 pub(crate) use self::sdes::with_crypto;
 pub use self::sdes::{Decrypt, Srtp};
 use crate::arrival::{self, Arrival};

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::api::Api;
 use crate::poll::{DEADLINE, eventually};
-use crate::programs;
+use crate::binaries;
 
 const HOST: &str = "127.0.0.86";
 const SECRET: &str = "s3/secret+key";
@@ -25,7 +25,7 @@ impl SeaweedFs {
     /// Returns the path of the program. Call it before the test enters its own network namespace.
     pub fn install() -> String {
         let (code, path, error) =
-            programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg("s3"));
+            binaries::run(Command::new(binaries::repository().join("packaging/setup.sh")).arg("s3"));
         assert_eq!(code, 0, "{error}");
         path.trim().to_owned()
     }

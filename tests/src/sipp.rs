@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 
 use crate::poll::poll_until;
 use crate::process::has_exited;
-use crate::programs;
+use crate::binaries;
 
 /// How many characters of SIPp's error log are shown. The first errors are the most useful.
 const ERROR_CHARS_MAX: usize = 2_000;
@@ -72,7 +72,7 @@ impl Sipp {
     /// A run of `tests/scenarios/NAME.xml` from `local`.
     pub fn new(name: &str, local: SocketAddr) -> Self {
         Self {
-            scenario: programs::fixture(&format!("scenarios/{name}.xml")),
+            scenario: binaries::fixture(&format!("scenarios/{name}.xml")),
             local,
             remote: None,
             number: "4008".to_owned(),

@@ -15,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
 use crate::phone::Phase;
-use crate::programs;
+use crate::binaries;
 use crate::tone;
 
 /// The length of the tone file, in seconds.
@@ -56,7 +56,7 @@ pub struct Softphone {
 impl Softphones {
     /// Installs any missing softphones. Reports a skip and returns `None` if that fails.
     pub fn install() -> Option<Self> {
-        let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
+        let mut setup = Command::new(binaries::repository().join("packaging/setup.sh"));
         let installed = setup.arg("transfers").stderr(Stdio::inherit()).output();
         let installed = installed.expect("setup.sh runs");
         if !installed.status.success() {
@@ -96,7 +96,7 @@ impl Softphones {
         let dir = tone_dir(config);
         let mut command = killed_with_parent(self.python.as_os_str());
         command
-            .arg(programs::fixture("phones/pjsip.py"))
+            .arg(binaries::fixture("phones/pjsip.py"))
             .args([config.address.to_string(), config.server.to_string()])
             .args([config.user, config.password])
             .arg(dir.path().join("tone.wav"))

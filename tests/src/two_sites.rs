@@ -12,13 +12,13 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use crate::agent_calls::quantile;
-use crate::apart::site::passwords;
-use crate::apart::{NetnsCluster, in_namespace, isolate_thread};
+use crate::netns_cluster::site::passwords;
+use crate::netns_cluster::{NetnsCluster, in_namespace, isolate_thread};
 use crate::api::Api;
 use crate::audio_gap::RtpCapture;
 use crate::cluster::node_number;
 use crate::poll::{DEADLINE, eventually};
-use crate::{browser, prerequisite, programs};
+use crate::{browser, prerequisite, binaries};
 use traffic::Traffic;
 
 const NORTH: u8 = 1;
@@ -75,7 +75,7 @@ impl Gaps {
 /// the gaps of the failover and the failback, or `None` if a prerequisite is missing.
 pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     browser::install()?;
-    let chromium = programs::fixture("machines/niced-chromium.sh");
+    let chromium = binaries::fixture("machines/niced-chromium.sh");
     let mut sites = TwoSites::start()?;
     sites.elect(if fault == Fault::LeaderPowerCut { NORTH } else { SOUTH });
     let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
@@ -124,8 +124,8 @@ struct TwoSites {
 
 impl TwoSites {
     fn start() -> Option<Self> {
-        let setup = programs::repository().join("packaging/setup.sh");
-        let (code, _, error) = programs::run(Command::new(setup).arg("sites"));
+        let setup = binaries::repository().join("packaging/setup.sh");
+        let (code, _, error) = binaries::run(Command::new(setup).arg("sites"));
         if code != 0 {
             prerequisite::missing(format!("BIRD, wirefilter and dumpcap ({error})"));
             return None;
@@ -134,7 +134,7 @@ impl TwoSites {
             prerequisite::missing(format!("root, for network namespaces ({reason})"));
             return None;
         }
-        let mut sites = Self { cluster: NetnsCluster::new(&programs::dir(), WITNESS, node_address) };
+        let mut sites = Self { cluster: NetnsCluster::new(&binaries::dir(), WITNESS, node_address) };
         sites.run_script(&["up", &std::process::id().to_string()]);
         for (number, zone) in [(NORTH, "north"), (SOUTH, "south")] {
             let keys = format!(
@@ -144,19 +144,19 @@ impl TwoSites {
             sites.cluster.write_node_file(number, &keys);
         }
         sites.cluster.write_node_file(WITNESS, "zone = \"offsite\"\nwitness = true\n");
-        let site = std::fs::read_to_string(programs::fixture("machines/two-sites.toml"));
+        let site = std::fs::read_to_string(binaries::fixture("machines/two-sites.toml"));
         sites.cluster.bootstrap(&site.expect("a fixture"), &passwords());
         Some(sites)
     }
 
     fn script(&self) -> Command {
-        let mut command = Command::new(programs::fixture("machines/two-sites.sh"));
+        let mut command = Command::new(binaries::fixture("machines/two-sites.sh"));
         command.arg(self.cluster.name()).arg(self.cluster.file(""));
         command
     }
 
     fn run_script(&self, arguments: &[&str]) {
-        let (code, _, error) = programs::run(self.script().args(arguments));
+        let (code, _, error) = binaries::run(self.script().args(arguments));
         assert_eq!(code, 0, "two-sites.sh {arguments:?}: {error}");
     }
 

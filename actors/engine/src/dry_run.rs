@@ -8,7 +8,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::{CallId, TenantKey};
 use strowger_model::ports::{EntryMeta, NoRows, Rows};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use crate::Engine;

@@ -19,7 +19,7 @@ use strowger_model::ports::{
     EntryMeta, FEATURE_LEVEL, IncarnationNumber, Machine, NodeNumber, Proposal, Rows, RowsRead, Table,
 };
 use strowger_model::security::access::{AuditRow, Author};
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_state::step::{CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 use strowger_state::store::truncate_for_audit;
 use strowger_state::wake::{Changes, Observer};

@@ -14,7 +14,7 @@ use crate::pbx::transfer::{HandlingPeriod, Transfer};
 use crate::recording::RecordingRow;
 use crate::site::Site;
 use crate::statistics::counted::CountedEvent;
-use crate::statistics::tally::StatsEvent;
+use crate::statistics::counters::StatsEvent;
 use crate::time::TimeMs;
 
 /// The attribution of an interaction. Its iterators may repeat a name.

@@ -43,7 +43,7 @@ use crate::ids::{
 };
 use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::NodeAlarm;
+use crate::operations::node_alarm::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterChange;
 use crate::operations::idempotency::{KeyedResponse, KeyedStep};
 use crate::operations::job::{JobChange, QueueId};

@@ -108,7 +108,7 @@ use crate::ivr::speech::{DtmfDigit, Language};
 use crate::limits;
 use crate::pbx::business_hours::HoursSpec;
 use crate::pbx::parking::ParkSpec;
-use crate::statistics::tally::Formula;
+use crate::statistics::counters::Formula;
 use crate::targets::TargetSpec;
 use crate::targets::canary::CanarySpec;
 

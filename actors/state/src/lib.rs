@@ -60,14 +60,14 @@ use strowger_model::conversation::index::ConversationIndex;
 use strowger_model::conversation::sms::SmsPartsRow;
 use strowger_model::conversation::{AccountRow, ConversationRow};
 use strowger_model::crm::ErasureRow;
-use strowger_model::crm::case_sum::CaseSummaryRow;
+use strowger_model::crm::case_summary::CaseSummaryRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::fax::FaxMailRow;
 use strowger_model::ids::{
     AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TenantKey, TrunkName, mint,
 };
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::dead_letter::DeadLetterRow;
 use strowger_model::operations::progress::JobCursor;
 use strowger_model::operations::quarantine::QuarantineRow;
@@ -87,7 +87,7 @@ use strowger_model::security::usage::UsageRow;
 use strowger_model::security::user::UserRow;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_model::statistics::tally::StatsRow;
+use strowger_model::statistics::counters::StatsRow;
 use strowger_model::targets::TargetRow;
 use strowger_model::targets::canary::CanaryRow;
 use strowger_model::time::TimeMs;

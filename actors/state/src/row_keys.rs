@@ -18,7 +18,7 @@ use strowger_model::ports::Table;
 use strowger_model::security::ban::BanKey;
 use strowger_model::security::spending::Payer;
 use strowger_model::site::row::SiteRow;
-use strowger_model::statistics::tally::{Subject, stats_key};
+use strowger_model::statistics::counters::{Subject, stats_key};
 use strowger_model::voicemail::mailbox::VoicemailKey;
 
 use crate::State;

@@ -2,11 +2,11 @@
 //! which commit.
 
 mod admission;
-mod keys;
+mod dtmf_routing;
 mod menus;
-mod strangers;
-mod talks;
-pub mod told;
+mod guests;
+mod agent_hangup;
+pub mod fake_legs;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -33,7 +33,7 @@ use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Propose
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
-use told::{END_COMMITTED, FakeLegs};
+use fake_legs::{END_COMMITTED, FakeLegs};
 
 /// Commits immediately, unless the test simulates a loss of quorum.
 struct FakeCluster {
@@ -245,7 +245,7 @@ impl Fixture {
             let next = next.ok().flatten().unwrap_or_else(|| {
                 panic!("expected {expected:?}, got only {received:?}");
             });
-            if !told::is_routine(&next) || expected.contains(&next.as_str()) {
+            if !fake_legs::is_routine(&next) || expected.contains(&next.as_str()) {
                 received.push(next);
             }
         }

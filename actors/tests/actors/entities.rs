@@ -30,7 +30,7 @@ use strowger_state::WakeSink;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::call::told::FakeLegs;
+use crate::call::fake_legs::FakeLegs;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -8,7 +8,7 @@ pub mod call_state;
 pub mod codec;
 pub mod countries;
 mod enums;
-pub mod misread;
+pub mod toml_error;
 pub mod srtp;
 mod tls;
 pub mod wire;

@@ -19,8 +19,8 @@ use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskP
 use super::cases::Cases;
 use super::desk::{DeskStage, ScriptProgress, child_outcomes};
 use super::keys::{self, AgentKeyAction};
-use super::talk::{self, WrapUpEditor};
-use super::words::{Language, Text};
+use super::wrap_up::{self, WrapUpEditor};
+use super::i18n::{Language, Text};
 use crate::error::Failure;
 use crate::text;
 
@@ -498,8 +498,8 @@ impl App {
                 self.editor.discard_case(now);
                 self.end_input(now);
             }
-            (KeyCode::Backspace, Mode::Case) => self.editor.edit_case_text(talk::pop_char, now),
-            (KeyCode::Backspace, Mode::FieldAnswer) => self.editor.edit_answer(talk::pop_char, now),
+            (KeyCode::Backspace, Mode::Case) => self.editor.edit_case_text(wrap_up::pop_char, now),
+            (KeyCode::Backspace, Mode::FieldAnswer) => self.editor.edit_answer(wrap_up::pop_char, now),
             (KeyCode::Backspace, Mode::Typing(_, typed)) => {
                 typed.pop();
             }

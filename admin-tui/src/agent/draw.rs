@@ -19,7 +19,7 @@ use strowger_api::{Customer, DeskCall, DeskScreenPop, DeskContact};
 use super::app::{App, Mode};
 use super::desk::{DeskStage, child_outcomes, current_step};
 use super::keys::{self, AgentKeyAction};
-use super::words::{Language, Text};
+use super::i18n::{Language, Text};
 use crate::limits;
 use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 

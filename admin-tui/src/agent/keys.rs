@@ -3,8 +3,8 @@
 use strowger_api::Desk;
 
 use super::desk::{DeskStage, required_fields};
-use super::talk::existing_case;
-use super::words::Text;
+use super::wrap_up::existing_case;
+use super::i18n::Text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentKeyAction {

@@ -16,10 +16,10 @@ mod cases;
 mod desk;
 mod draw;
 mod keys;
-mod talk;
+mod wrap_up;
 #[cfg(test)]
 mod tests;
-mod words;
+mod i18n;
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -33,7 +33,7 @@ use jiff::tz::TimeZone;
 use strowger_api::{CasePage, ops};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
-use words::Language;
+use i18n::Language;
 
 use crate::client::Client;
 use crate::console::terminal::Screen;

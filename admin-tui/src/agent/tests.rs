@@ -12,7 +12,7 @@ use strowger_api::{Action, CaseRequest, Desk, Faq};
 
 use super::app::{App, Effect, Msg};
 use super::draw::{self, AgentTheme};
-use super::words::Language;
+use super::i18n::Language;
 use crate::error::Failure;
 use crate::text;
 

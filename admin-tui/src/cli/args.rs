@@ -33,7 +33,7 @@ use super::security::login::LoginArgs;
 use super::security::token::{AuditArgs, TokenVerb};
 use super::security::user::UserVerb;
 use super::site::SiteVerb;
-use super::statistics::figures::StatsArgs;
+use super::statistics::stats::StatsArgs;
 use super::statistics::statement::StatementVerb;
 use super::trunk::TrunkVerb;
 use super::voicemail::MailboxVerb;

@@ -203,7 +203,7 @@ fn dispatch(
         Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),
         Verb::Report { verb } => statistics::report::run(&session()?, verb),
         Verb::Query(args) => statistics::query::run(&session()?, args),
-        Verb::Figures(args) => statistics::figures::run(&session()?, &args),
+        Verb::Figures(args) => statistics::stats::run(&session()?, &args),
         Verb::Forecast(args) => acd::planning::forecast::run(output, &args, session),
         Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
         Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),

@@ -9,13 +9,13 @@ use strowger_api::ops;
 use tokio::sync::mpsc::Sender;
 use tokio::task::JoinHandle;
 
-use super::act::{UserAction, WriteRequest};
+use super::action::{UserAction, WriteRequest};
 use super::app::Msg;
-use super::due::FetchRequest;
+use super::scheduler::FetchRequest;
 use super::mirror::Mirrors;
 use super::model::{CallReasons, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript};
 use super::resource::permissions::Permissions;
-use super::trial::DryRunPage;
+use super::dry_run::DryRunPage;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::stream::{EventStream, StreamItem};
@@ -154,7 +154,7 @@ fn fetch(client: &Client, request: &FetchRequest) -> Result<TopicResponse, Failu
         Topic::Permissions => TopicResponse::Permissions(Permissions::fetch(client)?),
         Topic::WriteBacks => TopicResponse::WriteBacks(client.get(path)?),
         Topic::Targets => TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?)),
-        Topic::Historical | Topic::HistoricalDetail => super::past::fetch(client, request.topic, path)?,
+        Topic::Historical | Topic::HistoricalDetail => super::historical::fetch(client, request.topic, path)?,
         Topic::History => TopicResponse::History(PathResponse::new(path, client.get(path)?)),
         Topic::Recordings => TopicResponse::Recordings(client.get(path)?),
     })

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 pub use self::field::{Field, FieldKind};
 use self::site::SiteForm;
-use super::words::{Translations, english};
+use super::i18n::{Translations, english};
 use crate::cli::embedded_import::ImportKind;
 use crate::error::Failure;
 

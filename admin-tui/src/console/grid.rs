@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::sync::OnceLock;
 
 use super::target::{HasTarget, Target, TargetKind};
-use super::words::Translations;
+use super::i18n::Translations;
 use crate::render::Align;
 use crate::text;
 

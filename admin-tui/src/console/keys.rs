@@ -3,7 +3,7 @@
 use crossterm::event::KeyCode;
 
 use super::grid::CursorMove;
-use super::past::HistoricalKey;
+use super::historical::HistoricalKey;
 use super::target::TargetKind;
 use super::view::View;
 

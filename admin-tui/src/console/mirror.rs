@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use strowger_api::{Agent, DashboardQueue, Call, LiveChanges, ops};
 
-use super::due::FetchRequest;
+use super::scheduler::FetchRequest;
 use super::model::{Topic, TopicResponse};
 use crate::client::Client;
 use crate::error::Failure;

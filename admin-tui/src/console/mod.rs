@@ -20,38 +20,38 @@
 //! | [`feed`], [`mirror`] | requests and the event stream; incrementally updated lists |
 //! | [`terminal`] | terminal setup and restoration |
 
-mod act;
+mod action;
 pub(crate) mod app;
-mod ask;
+mod prompt;
 mod bell;
 mod draw;
-mod due;
+mod scheduler;
 pub(crate) mod feed;
 #[cfg(test)]
 mod feed_tests;
 mod form;
 mod grid;
-mod haste;
-mod kept;
+mod input_guard;
+mod grid_cache;
 mod keys;
 mod mirror;
 mod model;
 mod mouse;
-mod need;
+mod key_priority;
 mod page;
-mod passing;
-pub(crate) mod past;
+mod transfers;
+pub(crate) mod historical;
 mod paths;
 mod resource;
 mod target;
 pub(crate) mod terminal;
 #[cfg(test)]
 mod tests;
-mod trial;
+mod dry_run;
 mod view;
 mod views;
-mod wants;
-mod words;
+mod subscriptions;
+mod i18n;
 
 use std::io::{self, IsTerminal};
 use std::time::Instant;
@@ -68,7 +68,7 @@ use crate::limits;
 use app::{App, Effect, Msg};
 use draw::Theme;
 use terminal::Screen;
-use words::Languages;
+use i18n::Languages;
 
 /// Console options.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -97,7 +97,7 @@ pub struct ConsoleArgs {
 pub fn run(client: Client, args: &ConsoleArgs) -> Result<(), Failure> {
     let terminal_error = |error: io::Error| Failure::terminal(error.to_string());
     if args.texts {
-        return crate::render::print(words::TEMPLATE).map_err(terminal_error);
+        return crate::render::print(i18n::TEMPLATE).map_err(terminal_error);
     }
     let languages = Languages::load(args.language.as_deref())?;
     let mut app = App::new(languages, args.phone.clone());

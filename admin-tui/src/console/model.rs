@@ -11,11 +11,11 @@ use strowger_api::{
 };
 use strowger_api::{Canary, KpiTarget};
 
-use super::due::{FetchScheduler, Freshness};
-use super::past::{HistoricalModel, HistoricalResponse};
+use super::scheduler::{FetchScheduler, Freshness};
+use super::historical::{HistoricalModel, HistoricalResponse};
 use super::resource::listing::Resources;
 use super::resource::permissions::Permissions;
-use super::trial::{DryRunPage, DryRunProgress};
+use super::dry_run::{DryRunPage, DryRunProgress};
 use crate::text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

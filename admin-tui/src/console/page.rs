@@ -7,7 +7,7 @@ use crossterm::event::KeyCode;
 
 use self::history::{HistoryPage, HistoryPhase};
 use self::import::ImportPage;
-use super::words::english;
+use super::i18n::english;
 
 /// A key's name and code, and its English label.
 pub type PageKey = ((&'static str, KeyCode), &'static str);

@@ -1,13 +1,13 @@
 //! Console tests against a rendered screen. This module covers rendering; [`input`] covers keys and clicks.
 
-mod acts;
+mod input;
 mod bulk;
 mod conversations;
 mod monitoring;
-mod passing;
-mod past;
+mod transfers;
+mod historical;
 mod resources;
-mod service;
+mod crm;
 
 use std::time::{Duration, Instant};
 
@@ -213,7 +213,7 @@ impl TestConsole {
     fn new() -> Self {
         let mut console = Self { app: App::default(), now: Instant::now() };
         console.send(Msg::Attached(endpoint("127.0.0.1")));
-        for response in responses().into_iter().chain(service::responses()) {
+        for response in responses().into_iter().chain(crm::responses()) {
             console.respond(response);
         }
         console

@@ -16,7 +16,7 @@
 mod boot_time;
 mod clock;
 pub mod limits;
-mod pulse;
+mod heartbeat;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 
 pub use crate::boot_time::BootTime;
 pub use crate::clock::ClusterClock;
-pub use crate::pulse::{Heartbeat, HeartbeatTracker, VotersHash};
+pub use crate::heartbeat::{Heartbeat, HeartbeatTracker, VotersHash};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeaseRequest {

@@ -9,10 +9,10 @@
 //! behalf. Such a node gets no lease during the hold-down, and its next message after that clears the verdict.
 
 pub mod clocks;
-pub mod death;
+pub mod crash_detector;
 pub mod election;
-mod pulse;
-mod pulse_socket;
+mod heartbeat;
+mod heartbeat_socket;
 pub mod silence;
 pub mod succession;
 

@@ -3,12 +3,12 @@
 //! Everything here locks the data directory, so it never interferes with a running daemon. This module does not
 //! interpret rows: the caller passes the state machine and reads its state.
 
-mod founding;
+mod bootstrap;
 mod raw;
 mod replay;
-mod survey;
+mod inspect;
 
-pub use founding::{BootstrapSource, Recovery, bootstrap_from, preview_recovery, recover};
+pub use bootstrap::{BootstrapSource, Recovery, bootstrap_from, preview_recovery, recover};
 pub use raw::{RawStore, split_key};
 pub use replay::{AsOf, Replay};
-pub use survey::{Finding, StoreInspection, TableSize, inspect_store};
+pub use inspect::{Finding, StoreInspection, TableSize, inspect_store};

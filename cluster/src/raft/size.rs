@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::beat;
+use crate::ticker;
 use crate::core::Core;
 use crate::limits;
 
@@ -59,7 +59,7 @@ impl LogSize {
 
 /// Purges the oldest part of an oversized log, after a snapshot that covers it.
 pub async fn enforce_limit(core: Arc<Core>) {
-    let mut ticks = beat::aligned_interval(limits::LOG_CHECK_INTERVAL);
+    let mut ticks = ticker::aligned_interval(limits::LOG_CHECK_INTERVAL);
     while core.next_tick(&mut ticks).await {
         let Some(upto) = core.log.purge_target() else {
             continue;

@@ -17,7 +17,7 @@ use crate::raft::log::{COMMITTED, PURGED, VOTE};
 use crate::raft::machine::{APPLIED, AppliedPosition};
 use crate::raft::snapshot::{Chunk, STAGED_FILE};
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, StoredRows, encode, fault};
+use crate::store::{Family, Store, StoredRows, encode, error_latch};
 use crate::{StoreError, amnesia};
 
 /// Key of the [`Checkpoint`], in `local`.
@@ -148,7 +148,7 @@ impl NewStore {
             .and_then(|()| ignore_not_found(fs::remove_file(data_dir.join(STAGED_FILE))))
             .and_then(|()| File::open(data_dir)?.sync_all());
         swapped.map_err(|source| StoreError::File { path, source })?;
-        fault::remove_marker(data_dir)?;
+        error_latch::remove_marker(data_dir)?;
         discard(data_dir)?;
         Ok(self.checkpoint)
     }

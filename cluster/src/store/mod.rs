@@ -6,8 +6,8 @@
 //!
 //! Invariant: a value that fails its checksum is never returned. The error is reported once, and the node is fenced.
 
-mod checked;
-pub mod fault;
+mod checksum;
+pub mod error_latch;
 pub mod keys;
 mod overlay;
 mod rows;
@@ -28,8 +28,8 @@ use strowger_port::Row;
 
 use crate::error::StoreError;
 use crate::limits;
-pub use checked::{Checksummer, verify_checksum};
-pub use fault::ErrorLatch;
+pub use checksum::{Checksummer, verify_checksum};
+pub use error_latch::ErrorLatch;
 pub use overlay::Overlay;
 pub use rows::{StoredRows, walk_rows};
 pub(crate) use strowger_port::encoding::encode;

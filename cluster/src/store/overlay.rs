@@ -7,7 +7,7 @@ use std::ops::Bound;
 use rocksdb::WriteBatch;
 use strowger_port::{Row, Rows, RowsRead, Table};
 
-use super::checked::Checksummer;
+use super::checksum::Checksummer;
 use super::rows::StoredRows;
 use super::{Family, keys};
 

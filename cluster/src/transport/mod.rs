@@ -12,7 +12,7 @@ mod reload;
 mod rotation;
 mod socket;
 pub mod tls;
-pub mod told;
+pub mod rejection_log;
 pub mod wire;
 
 use std::collections::{BTreeMap, HashMap};
@@ -34,7 +34,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error::{CallError, OpenError};
 use crate::identity::{ClusterId, Identity, Keyring, name_of, subject_of};
 use crate::limits;
-use crate::lobby::PreAuthLimiter;
+use crate::pre_auth::PreAuthLimiter;
 use handshake::BuildAnnouncement;
 use strowger_supervisor::task;
 use wire::{StreamKind, WireError};
@@ -78,7 +78,7 @@ pub struct Transport {
     /// Weak, because the server also holds the transport.
     server: std::sync::OnceLock<Weak<dyn Serve>>,
     /// Suppresses repeated rejection log messages.
-    rejection_log: told::RejectionLog,
+    rejection_log: rejection_log::RejectionLog,
     join_permits: tokio::sync::Semaphore,
     pre_auth: Arc<PreAuthLimiter>,
     /// Maps old host addresses to new ones.
@@ -194,7 +194,7 @@ impl Transport {
             client: Mutex::new(client),
             peers,
             server,
-            rejection_log: told::RejectionLog::default(),
+            rejection_log: rejection_log::RejectionLog::default(),
             join_permits: tokio::sync::Semaphore::new(limits::CONCURRENT_JOINS_MAX),
             pre_auth: PreAuthLimiter::new(limits::UNAUTHENTICATED_MAX),
             moved,

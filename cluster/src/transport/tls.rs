@@ -12,7 +12,7 @@ use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::rotation::{RotatingCertificate, ServerCertificates};
-use super::told::RejectionLog;
+use super::rejection_log::RejectionLog;
 use crate::identity::{ClusterId, Identity, fingerprint, subject_of};
 use crate::limits;
 

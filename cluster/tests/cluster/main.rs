@@ -1,15 +1,15 @@
 //! Integration tests of replication: small Raft clusters on loopback.
 
 mod admission;
-mod agreement;
+mod consensus;
 mod amnesia;
 mod ca_rotation;
 mod election;
-mod held;
+mod buffered_writes;
 mod level;
 mod messages;
 mod recover;
 mod repair;
-mod rot;
+mod corruption;
 mod snapshot;
 mod wipe;

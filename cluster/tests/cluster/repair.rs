@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use strowger_cluster::repair::{Progress, Repair, RepairError, staging_dir};
 use strowger_kit::cluster::{Counter, Node, block_on, cluster_of, config, rows, wait, write};
 
-use crate::rot::{flip_bit, scrub};
+use crate::corruption::{flip_bit, scrub};
 
 fn repair(node: &Node, progress: &dyn Fn(Progress)) -> Result<Progress, RepairError> {
     let repair = Repair { barrier: b"barrier".to_vec(), check: &|_| Ok(()), progress };

@@ -13,7 +13,7 @@ use strowger_model::site::{MailboxOwner, Site};
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Files, Values};
 use strowger_site::import::ImportedExtensions;
-use strowger_tests::dice::SeededRng;
+use strowger_tests::rng::SeededRng;
 
 const SITE: &str = r#"[cluster]
 service_addresses = ["127.0.1.1", "127.0.1.2", "127.0.1.3"]

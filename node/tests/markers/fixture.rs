@@ -66,7 +66,7 @@ impl Fixture {
     /// Seeds the marked data on a site with these additional sections.
     pub async fn plant(sections: &str) -> Self {
         let bench = bench().await;
-        crate::say::install(&bench);
+        crate::tts::install(&bench);
         let now = bench.context.now();
         let variables = PEOPLE.iter().zip(1..).map(|(person, n): (_, u8)| {
             let pairs = json!({

@@ -14,7 +14,7 @@ use strowger_state::SharedState;
 use strowger_state::store::is_readable;
 
 use strowger_platform::blobs::BlobStore;
-use strowger_platform::fault::{OperatorError, code, printable};
+use strowger_platform::operator_error::{OperatorError, code, printable};
 use strowger_platform::runtime::Output;
 
 /// The remedy for damaged rows and log entries.

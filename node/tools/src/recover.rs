@@ -12,7 +12,7 @@ use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_state::store::is_readable;
 

@@ -9,7 +9,7 @@ use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file};
 use strowger_tests::network::Network;
-use strowger_tests::single::{strowgerd, timed};
+use strowger_tests::single_node::{strowgerd, timed};
 use strowger_tests::sipp::Sipp;
 
 use crate::{CALL_RATE, assert_successful};

@@ -11,7 +11,7 @@ use rocksdb::{DB, DBCompressionType, Options};
 use strowger_tests::bench::{BenchMetric, maximum, record, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
-use strowger_tests::programs::run;
+use strowger_tests::binaries::run;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::cpu_ms;
 

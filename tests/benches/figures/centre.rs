@@ -11,7 +11,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use strowger_tests::bench::{BenchMetric, Load, ratio, record, numeric_setting, withhold};
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::deb_package::DebPackage;
 
 use self::site::Centre;
 use crate::compare::server::Usage;

@@ -11,10 +11,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use strowger_tests::bench::{baseline, numeric_setting};
-use strowger_tests::cores::AffinityGuard;
-use strowger_tests::light_talks::timed::{self, Setup};
-use strowger_tests::light_talks::{CallLoad, Options, Pair};
-use strowger_tests::programs;
+use strowger_tests::affinity::AffinityGuard;
+use strowger_tests::call_load::timed::{self, Setup};
+use strowger_tests::call_load::{CallLoad, Options, Pair};
+use strowger_tests::binaries;
 use strowger_tests::sipp::{Running, Sipp};
 
 use self::server::{Server, Subject, Usage};
@@ -72,7 +72,7 @@ struct Cost {
 /// peers.
 pub fn measure(text: &mut String) {
     let (workloads, rounds) = (selected("WORK", &WORKLOADS), numeric_setting("PAIRS", ROUNDS));
-    let current = ("Strowger".to_owned(), programs::dir());
+    let current = ("Strowger".to_owned(), binaries::dir());
     let builds = std::iter::once(current).chain(baseline().filter(|_| includes("from")));
     let builds = builds.map(|(name, directory)| Column::new(name, Subject::Strowger(directory)));
     let peers = Subject::peers().into_iter().map(|(name, peer)| Column::new(name.to_owned(), peer));

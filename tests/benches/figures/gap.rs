@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, floating, phone_ip, nth_phone_ip, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, nth_phone_ip, service};
 use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::bench::{BenchMetric, Guarded, maximum, median, percentile, record, setting, numeric_setting, withhold};
@@ -17,7 +17,7 @@ use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::RtpPump;
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::usage;
 
 use crate::workload::{SRTP, check_target};

@@ -8,13 +8,13 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::apart::site::{Site, FailoverMode};
-use strowger_tests::apart::{NetnsCluster, floating, phone_ip};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
 use strowger_tests::bench::{baseline, median, numeric_setting};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use crate::compare::server::Server;
 use crate::gap::Fault;
@@ -35,7 +35,7 @@ type Row = (&'static str, f64);
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let work = selected("WORK", &["cpu", "detection"].map(|name| (name, name)));
-    let mut builds = vec![("Strowger".to_owned(), programs::dir())];
+    let mut builds = vec![("Strowger".to_owned(), binaries::dir())];
     builds.extend(baseline().filter(|_| includes("from")));
     let mut columns: Vec<Vec<Row>> = vec![Vec::new(); builds.len()];
     if work.contains(&"cpu") {

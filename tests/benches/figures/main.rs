@@ -22,7 +22,7 @@ mod rehearse;
 mod runner;
 mod scale;
 mod sites;
-mod takeover;
+mod leader_failover;
 mod workload;
 
 use std::fmt::Write as _;
@@ -31,7 +31,7 @@ use std::process::ExitCode;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use strowger_tests::bench::{nested_build, setting, env_var};
-use strowger_tests::programs::{repository, run};
+use strowger_tests::binaries::{repository, run};
 use strowger_tests::sipp::Counts;
 
 const REGISTRATIONS: u32 = 2_000;
@@ -50,7 +50,7 @@ const SECTIONS: &[SectionSpec] = &[
     ("bots", 1, bots::measure),
     ("gap", 11, gap::measure),
     ("sites", 7, sites::measure),
-    ("takeover", 1, takeover::measure),
+    ("takeover", 1, leader_failover::measure),
     ("queue", 2, queue::measure),
     ("console", 13, console::measure),
     ("ami", 2, ami::measure),

@@ -9,7 +9,7 @@ use strowger_tests::bench::conditions::{Build, IDLE_PERCENT, wait_until_idle};
 use strowger_tests::bench::documents::{GENERATED, publish};
 use strowger_tests::bench::store::{RESULTS, Section, Store};
 use strowger_tests::bench::{baseline, recorded};
-use strowger_tests::programs::repository;
+use strowger_tests::binaries::repository;
 
 use crate::{SECTIONS, SectionSpec};
 

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::bench::{BenchMetric, maximum, median, percentile, record, numeric_setting};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::light_talks::timed::{self, Setup};
-use strowger_tests::light_talks::{Pair, SIP};
+use strowger_tests::call_load::timed::{self, Setup};
+use strowger_tests::call_load::{Pair, SIP};
 use strowger_tests::phone::Login;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use crate::CALL_RATE;
 use crate::compare::server::Server;
@@ -172,7 +172,7 @@ fn run(site: Site, samples: &mut Samples) {
 fn run_edit(mut command: std::process::Command) -> Range<Instant> {
     sleep(TALK_TIME);
     let started = Instant::now();
-    let (code, _, error) = programs::run(&mut command);
+    let (code, _, error) = binaries::run(&mut command);
     assert_eq!(code, 0, "site set: {error}");
     started..Instant::now()
 }

@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{MasterKey, Suite};
 use strowger_tests::bench::{Guarded, setting, numeric_setting};
-use strowger_tests::light_talks::{Encrypt, SIP};
+use strowger_tests::call_load::{Encrypt, SIP};
 use strowger_tests::phone::Login;
 use strowger_tests::rtp::{Decrypt, Srtp};
 

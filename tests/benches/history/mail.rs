@@ -9,8 +9,8 @@ use base64::engine::general_purpose::STANDARD;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::process::Process;
-use strowger_tests::programs;
-use strowger_tests::single::timed;
+use strowger_tests::binaries;
+use strowger_tests::single_node::timed;
 
 use crate::{SITE, calls};
 
@@ -35,7 +35,7 @@ pub fn measure() -> [f64; 2] {
         fs::write(dir.join("mail.secret"), "s3cret").expect("writable");
     });
     let directory = tempfile::tempdir().expect("a directory");
-    let (home, template) = (directory.path(), programs::fixture("fixtures/dovecot.conf"));
+    let (home, template) = (directory.path(), binaries::fixture("fixtures/dovecot.conf"));
     timed(Command::new("sh").args(["-ec", PREPARE]).arg(template).current_dir(home));
     let mut dovecot = Command::new("/usr/sbin/dovecot");
     dovecot.args(["-F", "-c"]).arg(home.join("dovecot.conf"));

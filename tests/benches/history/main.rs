@@ -16,7 +16,7 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use crate::node::{Node, Usage};
 use crate::people::Subject;
@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     }
     println!("| Measurement | A | B | Result | Target |\n|---|---|---|---|---|");
     if run.sections != "mail" {
-        let stores = setting("STORES", programs::repository().join("target/history"));
+        let stores = setting("STORES", binaries::repository().join("target/history"));
         let prepare = |cdrs: u64| {
             let plain = store::cached(&stores, cdrs);
             let backfilled = Node::backfill(&plain);

@@ -10,8 +10,8 @@ use serde_json::Value;
 use strowger_tests::api::Api;
 use strowger_tests::daemon::{Daemon, node_file};
 use strowger_tests::network::Network;
-use strowger_tests::single::timed;
-use strowger_tests::{programs, usage};
+use strowger_tests::single_node::timed;
+use strowger_tests::{binaries, usage};
 use tempfile::TempDir;
 
 use crate::calls;
@@ -50,7 +50,7 @@ impl Node {
 
     /// Runs this build on a copy of the result of [`Self::backfill`].
     pub fn start_backfilled(store: &Path) -> Self {
-        let node = Self::start(&programs::dir(), store);
+        let node = Self::start(&binaries::dir(), store);
         node.wait_backfilled();
         node
     }
@@ -64,7 +64,7 @@ impl Node {
             copy_store(store, &copy.path().join("data"));
             fs::rename(copy.path(), &home).expect("writable");
         }
-        let (node, started) = (Self::run(&programs::dir(), home, None), Instant::now());
+        let (node, started) = (Self::run(&binaries::dir(), home, None), Instant::now());
         node.wait_backfilled();
         let data = node.data();
         let (sizes, _) = timed(Command::new("du").args(["-smc", "store", "reporting"]).current_dir(&data));
@@ -76,7 +76,7 @@ impl Node {
 
     fn run(binaries: &Path, home: PathBuf, _copy: Option<TempDir>) -> Self {
         let _network = Network::isolated();
-        let command = Command::new(programs::path_in(binaries, "strowgerd"));
+        let command = Command::new(binaries::path_in(binaries, "strowgerd"));
         let daemon = Daemon::run_with_command(command, &node_file(&home, 1), 1);
         let token = fs::read_to_string(home.join("data/admin.token")).expect("a token");
         let api = Api::with_timeout(daemon.api().base(), token.trim(), TIMEOUT);
@@ -107,10 +107,10 @@ impl Node {
 
     /// Adds sections to the site.
     pub fn configure(&self, sections: &str) {
-        let site = fs::read_to_string(programs::fixture("sites").join(crate::SITE)).expect("the fixture");
+        let site = fs::read_to_string(binaries::fixture("sites").join(crate::SITE)).expect("the fixture");
         let file = self.home.join("site.toml");
         fs::write(&file, site + sections).expect("writable");
-        let mut command = programs::strowger();
+        let mut command = binaries::strowger();
         command.env("STROWGER_API", self.api.base()).env("STROWGER_TOKEN_FILE", self.data().join("admin.token"));
         timed(command.args(["site", "apply"]).arg(file));
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use strowger_tests::single::timed;
+use strowger_tests::single_node::timed;
 
 use crate::node::{Node, TIMEOUT};
 use crate::people::{BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject};

@@ -19,5 +19,5 @@ pub mod log_text;
 pub mod rows;
 pub mod site;
 #[cfg(feature = "sound")]
-pub mod sound;
+pub mod audio;
 pub mod world;

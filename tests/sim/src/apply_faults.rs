@@ -13,7 +13,7 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal};
 use strowger_state::State;
 use strowger_state::step::{BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 use crate::disk::Writes;
 use crate::world::{Event, Sim, World};
 

@@ -16,9 +16,9 @@ use strowger_model::ids::{CallId, LegId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::{SharedState, State};
 
-use crate::customers::accounts;
+use crate::customers::audit;
 use crate::phones::{FarEnd, FarEndState, RING_TIMEOUT_MS};
-use crate::promises::ConnectedCalls;
+use crate::connected_calls::ConnectedCalls;
 use crate::world::{Event, World};
 
 /// Interval of the periodic checks, in ms.
@@ -388,7 +388,7 @@ impl World {
     pub fn has_call_timers(&self) -> bool {
         self.nodes.values().any(|node| {
             let timers = node.disk.scan(Table::Timer, &[], None, usize::MAX);
-            timers.iter().any(|(key, _)| accounts::is_call_deadline(key))
+            timers.iter().any(|(key, _)| audit::is_call_deadline(key))
         })
     }
 
@@ -446,7 +446,7 @@ impl World {
         let timers = disk.scan(Table::Timer, &[], None, usize::MAX);
         // Cases and opening hours have future deadlines.
         let has_crm_deadlines = self.plan.customers > 0;
-        let timers = timers.iter().filter(|(key, _)| !has_crm_deadlines || accounts::is_call_deadline(key));
+        let timers = timers.iter().filter(|(key, _)| !has_crm_deadlines || audit::is_call_deadline(key));
         // A key starts with the due time.
         let timers: Vec<Option<Deadline>> = timers
             .map(|(key, _)| key.get(8..).and_then(decode_row))

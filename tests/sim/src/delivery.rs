@@ -12,7 +12,7 @@ use strowger_model::ids::{InteractionId, TaskId};
 use strowger_model::outbound::task::{TaskState, read_task};
 use strowger_model::ports::Table;
 
-use crate::customers::{accounts, site};
+use crate::customers::{audit, site};
 use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
@@ -170,7 +170,7 @@ impl World {
                 }
             }
             Item::SalesLead => {
-                let records = accounts::read_table::<Record>(disk, Table::Record);
+                let records = audit::read_table::<Record>(disk, Table::Record);
                 let mut notes = records.iter().filter_map(|record| record.content.fields.get("note"));
                 notes.any(|note| note == text).then_some("sales leads")
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strowger_lease::{BootTime, HeartbeatTracker, VotersHash, limits};
 
-use crate::agreement::{HEARTBEAT_MS, Message};
+use crate::raft::{HEARTBEAT_MS, Message};
 use crate::world::{Event, World};
 
 /// The lease clock's reading at `ms` milliseconds of simulated time.

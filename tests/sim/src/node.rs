@@ -28,9 +28,9 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::actors::SimEffects;
-use crate::agreement::{ProposalResult, Message, Origin};
+use crate::raft::{ProposalResult, Message, Origin};
 use crate::disk::Disk;
-use crate::exchange::{Leg, SimLegs};
+use crate::legs::{Leg, SimLegs};
 use crate::liveness::{Revalidation, boot_time};
 use crate::world::{Event, Sim, World};
 use crate::{channels, customers, erasure, operators, site};
@@ -467,7 +467,7 @@ pub async fn start(sim: &Sim, number: u64) {
     ];
     let has_customers = handle.sim.world().plan.customers > 0;
     if has_customers {
-        tasks.push(tokio::spawn(customers::sorting::run(handle.clone())).abort_handle());
+        tasks.push(tokio::spawn(customers::segmentation::run(handle.clone())).abort_handle());
     }
     if handle.sim.world().plan.channels {
         tasks.push(tokio::spawn(erasure::job::run(handle.clone())).abort_handle());

@@ -8,7 +8,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 
 use crate::carrier::OUTAGE_STATUS;
 use crate::customers;
-use crate::exchange::{FromPbx, PROMPT_MS, retransmit_delay};
+use crate::legs::{FromPbx, PROMPT_MS, retransmit_delay};
 use crate::site;
 use crate::world::{Event, World};
 

@@ -2,7 +2,7 @@
 
 use strowger_model::ports::FEATURE_LEVEL;
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 
 /// The parameters of one run.
 #[derive(Clone, Debug)]

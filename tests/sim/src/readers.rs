@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use strowger_model::crm::ErasureMatch;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::chance::Rng;
+use crate::rng::Rng;
 use crate::disk::Disk;
 use crate::world::World;
 

@@ -6,7 +6,7 @@ use strowger_model::call::CallRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::CallId;
 
-use crate::exchange::parse_checkpoint;
+use crate::legs::parse_checkpoint;
 use crate::world::World;
 
 /// A new owner uses its own clock, which may lag the first owner's by this much.

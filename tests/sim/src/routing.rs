@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use strowger_model::call::LegRow;
 use strowger_model::ids::{LegId, NodeId};
 
-use crate::exchange::{FromPbx, parse_checkpoint};
+use crate::legs::{FromPbx, parse_checkpoint};
 use crate::phones::FromPhone;
 use crate::world::{LegTimer, Event, Sender, World};
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::documents::GENERATED;
 use super::store::RESULTS;
 use super::{checksum, env_var};
-use crate::programs::{self, run};
+use crate::binaries::{self, run};
 use crate::usage::machine_cpu_ms;
 
 /// The highest background CPU load that counts as idle, in percent of one core.
@@ -53,7 +53,7 @@ impl Build {
         let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
         let pgo_note = env_var("TUNED").map_or("", |_| " with PGO, unlike the baseline");
         let description = format!("commit {commit:.8} (release build{pgo_note}), {}", compiler.trim());
-        let binaries = BINARIES.map(|name| checksum(fs::read(programs::path(name)).expect(name)));
+        let binaries = BINARIES.map(|name| checksum(fs::read(binaries::path(name)).expect(name)));
         Self {
             key: key(&commit, &description, &hardware),
             description,
@@ -72,7 +72,7 @@ pub(super) fn key(commit: &str, description: &str, hardware: &str) -> String {
 
 /// The last commit of the checkout `root` that could have changed the binaries.
 pub(super) fn measured_commit(root: &Path) -> Option<String> {
-    let script = programs::repository().join("packaging/dev/bench-commit.sh");
+    let script = binaries::repository().join("packaging/dev/bench-commit.sh");
     let (code, commit, _) = run(Command::new(script).current_dir(root));
     (code == 0).then(|| commit.trim().to_owned())
 }
@@ -93,11 +93,11 @@ pub(super) fn uncommitted_changes(root: &Path) -> Option<String> {
 
 fn release_build_blockers(root: &Path, commit: &str) -> Vec<String> {
     let mut blockers = Vec::new();
-    if cfg!(debug_assertions) || !programs::dir().ends_with("release") {
+    if cfg!(debug_assertions) || !binaries::dir().ends_with("release") {
         blockers.push("the binaries and the harness must be release builds".to_owned());
     }
     for name in BINARIES {
-        let (_, version, _) = run(Command::new(programs::path(name)).arg("--version"));
+        let (_, version, _) = run(Command::new(binaries::path(name)).arg("--version"));
         if !version.contains(&format!("+{commit:.8}")) {
             blockers.push(format!("{} was not built from {commit:.8}", version.trim()));
         }

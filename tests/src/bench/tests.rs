@@ -10,7 +10,7 @@ use super::conditions::{self, Build};
 use super::documents::{Metrics, GENERATED, is_intact, publish};
 use super::store::{RESULTS, Section, Store};
 use super::*;
-use crate::programs::{fixture, repository, run};
+use crate::binaries::{fixture, repository, run};
 
 fn build(key: &str) -> Build {
     Build {

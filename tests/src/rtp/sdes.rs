@@ -1,6 +1,6 @@
 //! SDES-SRTP (RFC 4568) for load tests. The caller supplies the ciphers, since this library links no product crate.
 
-use crate::light_talks::NewCipher;
+use crate::call_load::NewCipher;
 
 const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
 pub(super) const TAG_BYTES: usize = 10;

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::traffic::{CALLER_HZ, PHONE_HZ, SBC, assert_tone};
 use super::{NORTH, SOUTH, TwoSites, carrier_address, office_address};
-use crate::apart::site::secret;
+use crate::netns_cluster::site::secret;
 use crate::phone::{Call, Phone};
 use crate::poll::{DEADLINE, eventually};
 

@@ -6,14 +6,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{NORTH, SOUTH, TwoSites, carrier_address, office_address};
-use crate::apart::site::secret;
+use crate::netns_cluster::site::secret;
 use crate::baresip::{Account, Baresip};
 use crate::browser::Browser;
 use crate::cluster::MUSIC_HZ;
 use crate::phone::{Call, Phone};
 use crate::poll::{DEADLINE, eventually};
 use crate::rtp::RtpPump;
-use crate::talks::ConcurrentCalls;
+use crate::concurrent_calls::ConcurrentCalls;
 use crate::tone;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 9, 1));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use strowger_tests::programs::repository;
+use strowger_tests::binaries::repository;
 
 /// A crate depends only on earlier tiers, so editing the engine rebuilds only the tiers after it.
 const TIERS: &[&[&str]] = &[

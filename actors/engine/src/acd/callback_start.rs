@@ -7,7 +7,7 @@ use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, HoursName, QueueName, TenantKey};
 use strowger_model::ivr::speech::Announcement;
 use strowger_model::limits;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::{CallbackOrder, Site};
 
 use crate::Engine;

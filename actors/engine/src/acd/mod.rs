@@ -7,7 +7,7 @@ mod assign;
 mod callback;
 mod callback_cancel;
 mod callback_start;
-mod loans;
+mod temporary_assignments;
 mod long_hold;
 mod manual_wrap_up;
 mod membership;

@@ -15,7 +15,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_state::acd::callback::callback_priority_factors;
 use strowger_state::acd::queues::priority_factors;
 

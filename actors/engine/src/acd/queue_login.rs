@@ -5,7 +5,7 @@ use strowger_model::acd::membership::{MembershipChange, QueueLogin, QueueMembers
 use strowger_model::command::Rejection;
 use strowger_model::ids::{AgentId, QueueName, TenantKey};
 use strowger_model::limits;
-use strowger_model::statistics::tally::{QueueTotals, Subject};
+use strowger_model::statistics::counters::{QueueTotals, Subject};
 use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;

@@ -5,7 +5,7 @@ use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::{LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::pbx::transfer::ReceivingAgent;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;

@@ -7,7 +7,7 @@ use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, BlobId, CallId, QueueName};
 use strowger_model::site::TierSpec;
-use strowger_model::statistics::tally::{StatsEvent, Subject};
+use strowger_model::statistics::counters::{StatsEvent, Subject};
 
 use crate::Engine;
 

@@ -10,7 +10,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 

@@ -17,10 +17,10 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::removed::Removal;
 use strowger_model::ports::Rows;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{AgentSpec, FailoverMode, Site};
-use strowger_model::statistics::tally::{StatsRow, Subject};
+use strowger_model::statistics::counters::{StatsRow, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::Wake;
 

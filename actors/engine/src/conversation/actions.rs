@@ -15,7 +15,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::OutcomeRule;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 
 use crate::Engine;
 use crate::conversation::save::message_id;

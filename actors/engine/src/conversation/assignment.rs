@@ -6,7 +6,7 @@ use strowger_model::ids::AgentId;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::Rows;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 
 use crate::Engine;
 

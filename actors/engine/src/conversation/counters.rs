@@ -7,7 +7,7 @@ use std::mem::take;
 
 use strowger_model::conversation::{CloseReason, ConversationCounts, ConversationRow};
 use strowger_model::ids::{AgentId, TenantId};
-use strowger_model::statistics::tally::{StatsEvent, Subject};
+use strowger_model::statistics::counters::{StatsEvent, Subject};
 use strowger_model::time::TimeMs;
 
 use super::save::stats_subjects;

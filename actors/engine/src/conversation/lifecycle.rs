@@ -13,9 +13,9 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::quality::Contact;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Target;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 
 use crate::Engine;
 

@@ -8,7 +8,7 @@ mod attachments;
 mod counters;
 mod email_index;
 mod intake;
-mod lanes;
+mod channel_pools;
 mod lifecycle;
 mod merge;
 mod outbox;

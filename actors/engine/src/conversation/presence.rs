@@ -4,7 +4,7 @@ use strowger_model::command::Rejection;
 use strowger_model::conversation::{ConversationRow, Medium, Participant};
 use strowger_model::ids::{AgentId, InteractionId, TenantId, TenantKey};
 use strowger_model::ports::Rows;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 
 use crate::Engine;
 

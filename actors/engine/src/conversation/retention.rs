@@ -6,7 +6,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AttachmentId, InteractionId, TenantId};
 use strowger_model::limits;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::SubjectScanner;
 use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};

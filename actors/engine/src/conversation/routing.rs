@@ -15,7 +15,7 @@ use strowger_model::ids::{AgentId, InteractionId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::acd::queues::priority_factors;
 

@@ -14,7 +14,7 @@ use strowger_model::ids::{AccountId, AgentId, InteractionId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::Wake;
 

@@ -10,7 +10,7 @@ use strowger_model::crm::case::{
     CaseState, CaseStep, CaseStepTarget, UNASSIGNED, NewCase, SlaDuration, case_key, find_cases, first_due, index_rows,
     next_timer, read_case,
 };
-use strowger_model::crm::case_sum::CaseSummaryRow;
+use strowger_model::crm::case_summary::CaseSummaryRow;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::{Customer, Direction, HistorySubject, WrittenBy, field};

@@ -9,7 +9,7 @@ use strowger_model::call::CallRow;
 use strowger_model::call::data::failed_verification;
 use strowger_model::command::{CallArrived, ImportBatch, Rejection, Reply, SyncUpdate};
 use strowger_model::crm::customer::{customers_by_number, index_rows, read_customer};
-use strowger_model::crm::from_file::FileColumns;
+use strowger_model::crm::file_merge::FileColumns;
 use strowger_model::crm::journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
 use strowger_model::crm::{

@@ -5,7 +5,7 @@
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
-use strowger_model::crm::from_file::{ColumnHashes, FileColumns};
+use strowger_model::crm::file_merge::{ColumnHashes, FileColumns};
 use strowger_model::crm::journal::ImportedChange;
 use strowger_model::crm::lead::owner_index_key;
 use strowger_model::crm::merge::canonical_id;

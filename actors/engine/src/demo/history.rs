@@ -17,7 +17,7 @@ use strowger_model::quality::ReviewChange;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::{QueueSpec, Site};
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::tally::{StatsEvent, STATS_INTERVAL_MS, Subject, interval_start};
+use strowger_model::statistics::counters::{StatsEvent, STATS_INTERVAL_MS, Subject, interval_start};
 use strowger_model::targets::canary::CanaryMark;
 use strowger_model::training::{Training, TrainingRow};
 use strowger_model::transcript::TranscriptRow;

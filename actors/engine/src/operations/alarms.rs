@@ -4,7 +4,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::NodeId;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::quarantine::QUARANTINE_ALARM;
 

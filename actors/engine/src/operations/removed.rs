@@ -9,7 +9,7 @@ use strowger_model::keys::phone_secret;
 use strowger_model::operations::removed::{Removal, RemovedContent, RemovedRow};
 use strowger_model::pbx::forwarding::ForwardingRow;
 use strowger_model::ports::Rows;
-use strowger_model::security::tenure::{NameHandover, NameKind};
+use strowger_model::security::ownership::{NameHandover, NameKind};
 use strowger_model::site::Site;
 use strowger_model::voicemail::mailbox::VoicemailRow;
 

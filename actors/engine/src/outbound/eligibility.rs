@@ -20,7 +20,7 @@ use crate::Engine;
 use crate::breaker::admission::DialTarget;
 use crate::outbound::attempt_caps::PersonHistory;
 use crate::outbound::call_list::campaign_of;
-use crate::outbound::lanes::DialCursor;
+use crate::outbound::lead_partitions::DialCursor;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Outreach<'a> {

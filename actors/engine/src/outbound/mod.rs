@@ -8,7 +8,7 @@ pub(crate) mod call_list;
 mod cap_release;
 pub(crate) mod dialer;
 pub(crate) mod eligibility;
-pub(crate) mod lanes;
+pub(crate) mod lead_partitions;
 mod lead_import;
 mod lists;
 mod machine_mark;

@@ -9,7 +9,7 @@ use strowger_model::ids::{Extension, TenantId, TokenId};
 use strowger_model::pbx::forwarding::ForwardingRow;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::{AuditRow, TokenRow, TokenSpec};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::security::user::{
     Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange, UserRow,
 };

@@ -13,8 +13,8 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::transfer::HandlingPeriod;
 use strowger_model::statistics::counted::{CountedEvent, CountedOutcome};
-use strowger_model::statistics::shares::QueueOwners;
-use strowger_model::statistics::tally::{StatsEvent, StatsCounters, StatsRow, Subject, interval_start};
+use strowger_model::statistics::per_client::QueueOwners;
+use strowger_model::statistics::counters::{StatsEvent, StatsCounters, StatsRow, Subject, interval_start};
 use strowger_model::time::TimeMs;
 use strowger_state::statistics::count::{spans, staffed_time_event};
 

@@ -10,7 +10,7 @@ use strowger_model::call::CallRow;
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::limits;
 use strowger_model::ports::{Rows, Table};
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_state::acd::queue_order::LiveWaitReason;
 use strowger_state::statistics::QueueContact;
 use strowger_state::store::read_row;

@@ -14,7 +14,7 @@ use strowger_model::ivr::flow::IvrSession;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::removed::Removal;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::{MailboxOwner, Script, Site};
 use strowger_model::time::TimeMs;
 use strowger_model::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow};

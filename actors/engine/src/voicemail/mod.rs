@@ -1,5 +1,5 @@
 //! Voicemail state transitions.
 
 mod mailbox;
-mod screening;
+mod silence_check;
 pub(crate) mod stages;

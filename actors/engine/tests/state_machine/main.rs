@@ -10,7 +10,7 @@ mod conversation;
 mod crm;
 mod demo;
 mod desktop;
-mod effort;
+mod proptest_config;
 mod emergency;
 mod encoding;
 mod ivr;

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::limits;
-use crate::statistics::tally::StatsEvent;
+use crate::statistics::counters::StatsEvent;
 
 /// Decaying counters of a queue's recent calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::host::{AddressBarReason, DiskStatus, HostReport};
 use super::network::GroupMembership;
 use crate::ids::NodeId;
-use crate::operations::condition::NodeAlarm;
+use crate::operations::node_alarm::NodeAlarm;
 use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

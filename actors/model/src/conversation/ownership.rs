@@ -7,7 +7,7 @@ use strowger_types::named_enum;
 
 use super::{ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AgentId, HoursName, QueueName};
-use crate::statistics::tally::{StatsEvent, Subject};
+use crate::statistics::counters::{StatsEvent, Subject};
 use crate::time::TimeMs;
 
 /// The agent who is responsible for a conversation, whether signed in or not.

@@ -7,7 +7,7 @@ pub mod action;
 pub mod appointment;
 mod count;
 mod index;
-mod term;
+mod sla;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,7 +22,7 @@ pub use self::index::{
     CaseList, CaseMatches, CaseSearch, SORT_KEY_BYTES, case_key, cases_of_call, due_cases, find_cases, first_due,
     index_rows, next_timer, read_case,
 };
-pub use self::term::{SlaDuration, SlaUnit};
+pub use self::sla::{SlaDuration, SlaUnit};
 use super::customer::{check_fields, check_single_line, check_total_bytes, text_of};
 use super::field::{FieldSpec, FieldType};
 use super::history::WrittenBy;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::confirm::FieldConfirmations;
-use super::fetched::FetchOrigin;
+use super::external::FetchOrigin;
 use super::field::FieldSpec;
 use super::history::WrittenBy;
 use super::segmentation::{DerivedProfile, LastOffer};

@@ -68,7 +68,7 @@ impl VersionContent {
             Self::Record(content) => (content.built_in_fields(), &content.fields),
             Self::Case(content) => (content.built_in_fields(), &content.fields),
         };
-        let mut values = super::from_file::column_values(built_in, fields);
+        let mut values = super::file_merge::column_values(built_in, fields);
         values.retain(|_, text| !text.is_empty());
         values
     }

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use super::from_file::ColumnHashes;
+use super::file_merge::ColumnHashes;
 use super::{Customer, FieldConfirmations, HistorySubject, Interaction, Record, Version, VersionContent, keys};
 use crate::encoding::{decode_row, encode};
 use crate::ids::{CustomerId, ImportRunId, InteractionId, KindName, RecordId, TenantId};

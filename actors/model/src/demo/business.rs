@@ -10,7 +10,7 @@ use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{LegId, QueueName};
 use crate::outbound::task::CallTask;
 use crate::statistics::counted::CountedEvent;
-use crate::statistics::tally::StatsEvent;
+use crate::statistics::counters::StatsEvent;
 use crate::time::TimeMs;
 
 fn whole_call_leg(cdr: &CdrRow, role: LegRole, answered_at: Option<TimeMs>) -> LegRow {

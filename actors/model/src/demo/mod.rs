@@ -19,7 +19,7 @@ use crate::ids::{AgentId, CallId, CampaignName, CustomerId, QueueName, Recording
 use crate::ivr::flow::IvrSession;
 use crate::number::E164;
 use crate::quality::{ReviewAction, ReviewRequest};
-use crate::statistics::tally::{StatsCounters, Subject};
+use crate::statistics::counters::{StatsCounters, Subject};
 use crate::time::TimeMs;
 use crate::transcript::Utterance;
 

@@ -410,7 +410,7 @@ variants! {
     crate::ivr::text::TextPart as TextPart { 1: Fixed Value; }
     crate::ivr::value::Currency as Currency { 1: Usd Eur Cny; }
     crate::ivr::value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
-    crate::operations::condition::Severity as Severity { 1: Warning Critical; }
+    crate::operations::node_alarm::Severity as Severity { 1: Warning Critical; }
     crate::operations::dead_letter::DeadLetterChange as DeadLetterChange {
         2: Rejected Resend Remove;
     }
@@ -470,7 +470,7 @@ variants! {
            Price;
     }
     crate::security::spending::Payer as Payer { 1: Extension Client Trunk; }
-    crate::security::tenure::NameKind as NameKind {
+    crate::security::ownership::NameKind as NameKind {
         3: Client Team Queue Campaign Agent Extension;
     }
     crate::security::usage::UsageAnomaly as Unusual {
@@ -601,13 +601,13 @@ variants! {
            ConversationRetention EmailIndex SmsParts;
         3: LeadLists RedateSweep Failback ImportUndo Voicemail;
     }
-    crate::statistics::tally::StatsEvent as Fact {
+    crate::statistics::counters::StatsEvent as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred
            TalkTime=Talked AdvertRequested=Advert WaitEstimate=Expected Surveyed RepeatCall=CalledAgain AfterHours=Closed RingTime=Rang WrapUpTime=Wrapped StaffedTime=Staffed;
         2: Outbound OutboundWrapUpTime=OutboundWrapped Ivr;
     }
-    crate::statistics::tally::Formula as Formula { 1: A B C D; }
-    crate::statistics::tally::Subject as Subject {
+    crate::statistics::counters::Formula as Formula { 1: A B C D; }
+    crate::statistics::counters::Subject as Subject {
         1: Queue Agent Tier;
         2: Ivr Client ChannelQueue ChannelAgent;
         3: PerClient=QueueShare;

@@ -1,7 +1,7 @@
 //! Operations: alarms, events, background jobs and retention.
 
 pub mod alarm;
-pub mod condition;
+pub mod node_alarm;
 pub mod dead_letter;
 pub mod event;
 pub mod event_types;

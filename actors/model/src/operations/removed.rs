@@ -10,7 +10,7 @@ use crate::pbx::business_hours::HoursRow;
 use crate::pbx::forwarding::ForwardingRow;
 use crate::pbx::provisioning::PhoneRow;
 use crate::security::access::{TokenRow, TokenSpec};
-use crate::security::tenure::{NameKind, OwnershipHistory};
+use crate::security::ownership::{NameKind, OwnershipHistory};
 use crate::security::usage::UsageRow;
 use crate::security::user::UserRow;
 use crate::site::Site;

@@ -5,6 +5,6 @@ pub mod ban;
 mod calls;
 pub mod extension_route;
 pub mod spending;
-pub mod tenure;
+pub mod ownership;
 pub mod usage;
 pub mod user;

@@ -8,7 +8,7 @@ use smart_default::SmartDefault;
 use super::{LimitSpec, RecordRule, Site};
 use crate::ids::{BlobId, ClientName, KindName, QueueName, TrunkName};
 use crate::limits;
-use crate::statistics::tally::Formula;
+use crate::statistics::counters::Formula;
 
 /// A company whose calls the tenant handles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

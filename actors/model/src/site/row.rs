@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::security::extension_route::ExtensionRoute;
-use crate::security::tenure::OwnershipHistory;
+use crate::security::ownership::OwnershipHistory;
 use crate::site::Site;
 use crate::time::TimeMs;
 

@@ -6,7 +6,7 @@ use crate::call::LegRow;
 use crate::call::cdr::CdrRow;
 use crate::ids::{AgentId, QueueName};
 use crate::outbound::dial_result::DialResult;
-use crate::statistics::tally::StatsEvent;
+use crate::statistics::counters::StatsEvent;
 
 /// The reporting and billing data of a campaign call. It holds no personal data, and survives erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use super::tally::{StatsEvent, Subject};
+use super::counters::{StatsEvent, Subject};
 use crate::ids::{AgentId, ClientName, QueueName};
 use crate::time::TimeMs;
 

@@ -22,7 +22,7 @@ use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
 use crate::statistics::counted::CountedEvent;
-use crate::statistics::tally::{StatsEvent, StatsCounters};
+use crate::statistics::counters::{StatsEvent, StatsCounters};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;

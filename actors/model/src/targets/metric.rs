@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::statistics::tally::{StatsEvent, Formula, StatsCounters, permille};
+use crate::statistics::counters::{StatsEvent, Formula, StatsCounters, permille};
 
 named_enum! {
     /// The metric that a target measures.

@@ -15,7 +15,7 @@ use self::metric::{Driver, Measurement, Metric, Sample};
 use crate::ids::{QueueName, TenantId};
 use crate::site::Site;
 use crate::statistics::counted::CountedEvent;
-use crate::statistics::tally::Formula;
+use crate::statistics::counters::Formula;
 use crate::time::TimeMs;
 
 /// A `[[target]]` of the site.

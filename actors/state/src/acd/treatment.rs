@@ -7,7 +7,7 @@ use strowger_model::ids::{GroupName, QueueName, TenantKey};
 use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language, QueueAnnouncement};
 use strowger_model::limits;
 use strowger_model::site::{Site, Target, Treatment};
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 
 use crate::State;
 

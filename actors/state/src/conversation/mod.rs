@@ -1,6 +1,6 @@
 //! Conversation queries.
 
-mod lanes;
+mod routing;
 
 use strowger_model::cluster::host::DiskStatus;
 use strowger_model::conversation::{ConversationRow, Medium, Participant};

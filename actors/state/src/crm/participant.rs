@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use strowger_model::conversation::{Message, MessageContent, is_same_address, read};
-use strowger_model::crm::person::REDACTED;
+use strowger_model::crm::data_subject::REDACTED;
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;

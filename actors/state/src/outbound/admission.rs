@@ -7,7 +7,7 @@ use strowger_model::command::Rejection;
 use strowger_model::conversation::MessageStatus;
 use strowger_model::ids::{AccountId, CampaignName, NodeId, TenantKey};
 use strowger_model::limits;
-use strowger_model::operations::condition::{CONNECTOR_DOWN, MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm};
+use strowger_model::operations::node_alarm::{CONNECTOR_DOWN, MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm};
 use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::site::{ContentSpec, Site};
 use strowger_model::time::TimeMs;

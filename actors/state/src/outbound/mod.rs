@@ -4,7 +4,7 @@ mod abandon_limit;
 mod admission;
 pub mod dialer;
 mod hours;
-mod lanes;
+mod lead_lists;
 mod predictive;
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};

@@ -5,7 +5,7 @@ mod delegated_routes;
 pub mod encryption;
 mod guests;
 pub mod spending;
-mod tenures;
+mod ownership;
 mod users;
 
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use strowger_model::ids::{Extension, QueueName, TenantId, TokenId};
 use strowger_model::security::access::TokenSpec;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::security::user::{UserChange, UserRow};
 
 use crate::State;

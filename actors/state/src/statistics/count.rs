@@ -7,7 +7,7 @@ use strowger_model::ids::TenantKey;
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::tally::{StatsEvent, StatsCounters, Subject, interval_key, interval_start};
+use strowger_model::statistics::counters::{StatsEvent, StatsCounters, Subject, interval_key, interval_start};
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -128,7 +128,7 @@ pub fn spans(from: TimeMs, to: TimeMs) -> Vec<(TimeMs, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strowger_model::statistics::tally::STATS_INTERVAL_MS;
+    use strowger_model::statistics::counters::STATS_INTERVAL_MS;
 
     #[test]
     fn span_is_split_into_intervals_without_loss() {

@@ -22,7 +22,7 @@ use strowger_model::outbound::task::{OptOut, Task, keys};
 use strowger_model::ports::Table;
 use strowger_model::statistics::counted::OutcomeCounters;
 use strowger_model::statistics::statement::StatementRow;
-use strowger_model::statistics::tally::{self, StatsCounters, StatsRow};
+use strowger_model::statistics::counters::{self, StatsCounters, StatsRow};
 use strowger_model::targets::TargetRow;
 use strowger_model::targets::canary::CanaryRow;
 
@@ -48,7 +48,7 @@ register! {
     OPT_OUT,
     COMPLIANCE,
     ATTEMPT_LOG,
-    STATS<StatsRow, TenantKey<tally::Subject>> in stats,
+    STATS<StatsRow, TenantKey<counters::Subject>> in stats,
     INTERVAL,
     INTERVAL_OUTCOME,
     STATEMENT,
@@ -253,7 +253,7 @@ pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
     }),
 };
 
-pub const STATS: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {
+pub const STATS: Declaration<StatsRow, TenantKey<counters::Subject>> = Declaration {
     table: Table::Stats,
     level: 1,
     contents: "Queue and agent statistics, which reveal working times",

@@ -1,7 +1,7 @@
 //! The tables of customers, records and cases.
 
 use strowger_model::crm::case::case_key;
-use strowger_model::crm::case_sum::CaseSummaryRow;
+use strowger_model::crm::case_summary::CaseSummaryRow;
 use strowger_model::crm::journal::{ImportRun, JournalEntry};
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::ownership::SubjectIdentity;

@@ -13,7 +13,7 @@ use strowger_model::ids::{ClientName, NodeId, RecordingId, TenantKey, TokenId, m
 use strowger_model::keys::site_key;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_model::operations::event::{EventRow, event_position};
 use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};

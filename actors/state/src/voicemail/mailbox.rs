@@ -2,7 +2,7 @@
 
 use strowger_model::ids::{Extension, MailboxName, QueueName, RecordingId, TenantId, TenantKey};
 use strowger_model::operations::restore_hold::HeldWork;
-use strowger_model::security::tenure::{NameHandover, NameKind};
+use strowger_model::security::ownership::{NameHandover, NameKind};
 use strowger_model::site::{MailboxOwner, MailboxSpec, Site};
 use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailCounts, VoicemailRow};
 

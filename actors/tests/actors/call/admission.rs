@@ -5,7 +5,7 @@ use super::*;
 async fn fixture_with_invite_age(age_ms: u64) -> Fixture {
     let mut fixture = Fixture::new().await;
     fixture.commit(&Command::RaiseLevel { level: 3 });
-    fixture.received_at = Some(told::NOW.before(age_ms));
+    fixture.received_at = Some(fake_legs::NOW.before(age_ms));
     fixture
 }
 

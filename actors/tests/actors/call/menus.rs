@@ -13,7 +13,7 @@ use strowger_model::site::{
     SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
 
-use super::told::{HANGING_KEY, PIN};
+use super::fake_legs::{HANGING_KEY, PIN};
 use super::{Fixture, answer, site};
 
 const MENU: BlobId = BlobId([21; 32]);

@@ -3,8 +3,8 @@
 use strowger_api::{Action, Case, CaseRequest};
 
 use super::super::keys::AgentKeyAction;
-use super::super::talk::{self, FieldPrompt};
-use super::super::words::Text;
+use super::super::wrap_up::{self, FieldPrompt};
+use super::super::i18n::Text;
 use super::lead::lead_summary;
 use super::required::SKIP_REASONS;
 use super::{App, Effect, Mode, send_command};
@@ -92,11 +92,11 @@ impl App {
         let localise = |text: Text| text.localise(self.language).to_owned();
         match key_action {
             AgentKeyAction::NewCase => {
-                let choices = talk::case_choices(&self.desk, self.language).into_iter();
+                let choices = wrap_up::case_choices(&self.desk, self.language).into_iter();
                 choices.map(|(name, _)| name).collect()
             }
             AgentKeyAction::ScheduleCallback => {
-                let times = talk::follow_up_times(&self.desk, &self.zone).into_iter();
+                let times = wrap_up::follow_up_times(&self.desk, &self.zone).into_iter();
                 times.map(|(text, _)| localise(text)).collect()
             }
             AgentKeyAction::FillField => {
@@ -129,13 +129,13 @@ impl App {
         let name = self.customer_choices(key_action).into_iter().nth(index)?;
         match key_action {
             AgentKeyAction::NewCase => {
-                let choices = talk::case_choices(&self.desk, self.language);
+                let choices = wrap_up::case_choices(&self.desk, self.language);
                 let (_, case) = choices.into_iter().nth(index)?;
                 self.editor.begin_case(case, now);
                 self.mode = Mode::Case;
             }
             AgentKeyAction::ScheduleCallback => {
-                let times = talk::follow_up_times(&self.desk, &self.zone);
+                let times = wrap_up::follow_up_times(&self.desk, &self.zone);
                 let tomorrow = times[2].1.clone().unwrap_or_default();
                 match times.into_iter().nth(index)?.1 {
                     Some(at) => self.editor.schedule_follow_up(&self.desk, at, now),

@@ -4,7 +4,7 @@
 use strowger_api::{Action, DeskProduct, DueLead, Faq};
 
 use super::super::keys::AgentKeyAction;
-use super::super::words::Text;
+use super::super::i18n::Text;
 use super::{App, Effect, Mode, send_command};
 use crate::error::Failure;
 

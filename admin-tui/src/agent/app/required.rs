@@ -3,7 +3,7 @@
 use strowger_api::{Action, FieldSkipRequest, MissingField};
 
 use super::super::desk::{DeskStage, required_fields};
-use super::super::words::Text;
+use super::super::i18n::Text;
 use super::{App, Effect, Mode};
 
 /// The API's skip reasons, with their labels.

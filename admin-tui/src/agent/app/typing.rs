@@ -3,8 +3,8 @@
 
 use super::super::desk::{DeskStage, child_outcomes, current_step};
 use super::super::keys::{self, AgentKeyAction};
-use super::super::talk;
-use super::super::words::Text;
+use super::super::wrap_up;
+use super::super::i18n::Text;
 use super::{
     App, Effect, Mode, NOTE_CHARS_MAX, NOTE_DEBOUNCE_MS, NUMBER_CHARS_MAX, Note, QUERY_CHARS_MAX, DOUBLE_PRESS_MIN_MS, TYPING_MS, digit_index,
 };
@@ -156,9 +156,9 @@ impl App {
                     self.note.due = Some(now + NOTE_DEBOUNCE_MS);
                 }
             }
-            Mode::Case => self.editor.edit_case_text(|text| talk::push_char(text, c), now),
-            Mode::FieldAnswer => self.editor.edit_answer(|text| talk::push_char(text, c), now),
-            Mode::Typing(key_action, typed) if key_action.takes_text() => talk::push_char(typed, c),
+            Mode::Case => self.editor.edit_case_text(|text| wrap_up::push_char(text, c), now),
+            Mode::FieldAnswer => self.editor.edit_answer(|text| wrap_up::push_char(text, c), now),
+            Mode::Typing(key_action, typed) if key_action.takes_text() => wrap_up::push_char(typed, c),
             Mode::Typing(AgentKeyAction::Search, typed) => {
                 if !c.is_control() && typed.chars().count() < QUERY_CHARS_MAX {
                     typed.push(c);

@@ -4,7 +4,7 @@ use ratatui::style::Style;
 use strowger_api::Recording;
 
 use super::super::app::App;
-use super::super::words::Text;
+use super::super::i18n::Text;
 use super::{AgentTheme, Row, wrap_text, format_time, rule};
 
 /// The reviews, newest first.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use strowger_api::{Action, Case, CaseRequest, DeskProduct, NextCall, Problem};
 
 use super::super::app::{Effect, Msg};
-use super::super::words::Language;
+use super::super::i18n::Language;
 use super::{COMMANDS, NOW, TestTui, idle, submit_wrap_up, in_call, ringing, wrap_up};
 use crate::error::{Exit, Failure};
 

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
+use strowger_api::name_match::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
+use strowger_api::name_match::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord, ops};
 
 use super::export::{self, ExportArgs};

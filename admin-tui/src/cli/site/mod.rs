@@ -21,7 +21,7 @@ use base64::Engine;
 use clap::Subcommand;
 use serde_json::Value;
 use strowger_api::{SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_TTS_PREFIX, SiteChange, SiteReport, SiteUpload, ops};
-use strowger_types::misread;
+use strowger_types::toml_error;
 use toml::de::{DeTable, DeValue};
 
 use self::edit::{ChangeOptions, EditVerb};
@@ -324,7 +324,7 @@ pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
 fn file_references(file: &str, text: &str) -> Result<BTreeMap<String, FileReference>, Failure> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(text).map_err(|error| Failure::Site {
-        what: misread::explain_toml_error(text, error.span().map(|span| span.start), error.message()),
+        what: toml_error::explain_toml_error(text, error.span().map(|span| span.start), error.message()),
         location: match error.span() {
             Some(span) => format!("{file}:{}", line_at(span.start)),
             None => file.to_owned(),

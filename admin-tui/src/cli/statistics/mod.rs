@@ -1,6 +1,6 @@
 //! Statistics and reports.
 
-pub mod figures;
+pub mod stats;
 pub mod query;
 pub mod replay;
 pub mod report;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use strowger_api::{Replay, ReplayContact, ops};
 
 use crate::cli::Session;
-use crate::console::past::replay::describe_gap;
+use crate::console::historical::replay::describe_gap;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;

@@ -4,11 +4,11 @@ use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
 
 use super::canvas::Canvas;
-use crate::console::act::bulk::{BulkRun, Phase, StepState};
+use crate::console::action::bulk::{BulkRun, Phase, StepState};
 use crate::console::app::App;
 use crate::console::grid::Tone;
 use crate::console::page::{BACK, CANCEL, CONFIRM_KEYS, PageKey};
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 use crate::text;
 
 /// Draws a summary and a line per row.

@@ -4,7 +4,7 @@ use ratatui::layout::Rect;
 use strowger_api::DashboardQueue;
 
 use super::canvas::{Canvas, below, strip};
-use super::first::rule;
+use super::dashboard::rule;
 use crate::console::grid::Tone;
 use crate::console::views::{ViewContext, percent};
 use crate::text;

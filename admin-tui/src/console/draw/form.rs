@@ -9,7 +9,7 @@ use crate::console::app::App;
 use crate::console::form::{Field, FieldKind, Form};
 use crate::console::grid::Tone;
 use crate::console::mouse::ClickAction;
-use crate::console::words::Translations;
+use crate::console::i18n::Translations;
 use crate::text;
 
 const WIDTH_MAX: u16 = 96;

@@ -10,7 +10,7 @@ use crate::console::app::App;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction};
 use crate::console::target::TargetKind;
 use crate::console::view::View;
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::text;
 
 /// The width at which no key's description is cut off.

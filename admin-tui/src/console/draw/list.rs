@@ -12,7 +12,7 @@ use crate::console::mouse::ClickAction;
 use crate::console::resource::listing::Listing;
 use crate::console::view::{Pane, View};
 use crate::console::views::{self, Line, LineStyle};
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::render::Align;
 use crate::text;
 
@@ -31,7 +31,7 @@ const PANE_WIDTH: u16 = 58;
 /// Draws the current view's list.
 pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     if app.view.topic() == Topic::Historical {
-        return super::past::view(canvas, area, app, now);
+        return super::historical::view(canvas, area, app, now);
     }
     let pane = app.focus();
     let grid = app.grid(pane, now);

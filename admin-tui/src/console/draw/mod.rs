@@ -11,13 +11,13 @@
 mod bulk;
 mod canvas;
 mod charts;
-mod first;
+mod dashboard;
 mod form;
 mod gauges;
 mod help;
 mod list;
 mod page;
-mod past;
+mod historical;
 mod popup;
 mod theme;
 
@@ -36,13 +36,13 @@ use super::grid::Tone;
 use super::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use super::model::Topic;
 use super::mouse::ClickAction;
-use super::need;
+use super::key_priority;
 use super::page::{BACK, CANCEL, CONFIRM_KEYS, ENTER, ESC};
-use super::past::HistoricalKey;
+use super::historical::HistoricalKey;
 use super::target::TargetKind;
 use super::view::{Pane, View};
 use super::views::{percent, problem_count};
-use super::words::english;
+use super::i18n::english;
 use crate::limits;
 use crate::text;
 
@@ -74,7 +74,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
         breadcrumbs(&mut canvas, line(body, 0), app);
         list::detail(&mut canvas, content, app, (lines.as_slice(), *selected));
     } else if app.view == View::Overview {
-        last_frame.panes = first::draw(&mut canvas, body, app, now);
+        last_frame.panes = dashboard::draw(&mut canvas, body, app, now);
     } else {
         tabs(&mut canvas, line(body, 0), app, now);
         list::view(&mut canvas, content, app, now);
@@ -406,9 +406,9 @@ fn command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         (ConsoleKeyAction::Historical(HistoricalKey::Ladder), _) => Some((1, 8)),
         (ConsoleKeyAction::Historical(_), _) => Some((0, 3)),
         (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target)) if app.view == View::Alarms => {
-            need::key_priority(&app.model, verb, target).map(|_| (0, 1))
+            key_priority::key_priority(&app.model, verb, target).map(|_| (0, 1))
         }
-        (ConsoleKeyAction::Do(verb), Some(target)) => Some((1, need::key_priority(&app.model, verb, target)?)),
+        (ConsoleKeyAction::Do(verb), Some(target)) => Some((1, key_priority::key_priority(&app.model, verb, target)?)),
         _ => Some((2, 0)),
     };
     let mut others: Vec<((u8, u8), &Binding)> = others.into_iter().filter_map(|binding| Some((priority(binding)?, binding))).collect();

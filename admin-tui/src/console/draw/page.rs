@@ -8,7 +8,7 @@ use crate::console::grid::Tone;
 use crate::console::mouse::ClickAction;
 use crate::console::page::Page;
 use crate::console::page::history::{HistoryPage, HistoryPhase};
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::text;
 
 /// Draws a page, and returns the number of lines by which it can scroll.

@@ -4,10 +4,10 @@ use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
 
 use super::canvas::{Canvas, line, strip};
-use crate::console::act::UserAction;
-use crate::console::ask::InputPrompt;
+use crate::console::action::UserAction;
+use crate::console::prompt::InputPrompt;
 use crate::console::mouse::ClickAction;
-use crate::console::words::Translations;
+use crate::console::i18n::Translations;
 use crate::text;
 
 /// Lines kept clear of a popup, so that the key metrics and the key bar stay visible.

@@ -3,7 +3,7 @@
 use crossterm::event::KeyCode;
 use serde_json::Value;
 
-use crate::console::words::english;
+use crate::console::i18n::english;
 
 /// Above the length of any valid value, so that the cluster reports an oversized one.
 const VALUE_CHARS_MAX: usize = 65_536;

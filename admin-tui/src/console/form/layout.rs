@@ -1,6 +1,6 @@
 //! Titles, and the leading fields of the most used configuration forms. All other fields come from the site key table.
 
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 
 /// The pseudo-key for a new object's name.
 pub const NAME: &str = "@name";

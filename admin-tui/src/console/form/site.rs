@@ -10,7 +10,7 @@ use strowger_api::{
 use super::layout::{self, LOGIN, NAME, SCHEDULE};
 use super::{Field, FieldKind, Form, Purpose, capitalised, label};
 use crate::cli::{edit_request, setting_text};
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 use crate::error::Failure;
 
 const SECRET_HINT: &str = english("Type or paste the secret. It is stored encrypted and never shown.");

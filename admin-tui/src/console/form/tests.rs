@@ -4,7 +4,7 @@ use serde_json::json;
 use strowger_api::SiteObjects;
 
 use super::*;
-use crate::console::words::Languages;
+use crate::console::i18n::Languages;
 
 fn loaded(section: &str, keys: &[&str], values: &Value) -> SiteObjects {
     let keys: Vec<Value> = keys

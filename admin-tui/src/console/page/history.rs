@@ -6,7 +6,7 @@ use strowger_api::SiteVersion;
 use super::{BACK, CANCEL, ENTER, PageKey, YES};
 use crate::console::form::job::Job;
 use crate::console::grid::{CursorMove, Tone};
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 
 /// What the page shows.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -9,7 +9,7 @@ use crate::cli::embedded_import::{CancelFlag, ColumnPreview, FileDigest, ImportE
 use crate::cli::setting_text;
 use crate::console::form::{Field, FieldKind, Form, Purpose};
 use crate::console::grid::Tone;
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 use crate::text;
 
 /// A dry run has a note for each rejected row.

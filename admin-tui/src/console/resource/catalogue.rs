@@ -11,7 +11,7 @@ use super::schema::{Location, Property, Schema};
 use super::{Arguments, labels, plain_text};
 use crate::console::form::{self, FieldKind};
 use crate::console::grid::{Column, left, priority_column, right};
-use crate::console::words::Translations;
+use crate::console::i18n::Translations;
 
 /// Columns of a list without a [`Hint::Fields`].
 const DEFAULT_COLUMNS: usize = 8;

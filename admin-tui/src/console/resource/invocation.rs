@@ -13,7 +13,7 @@ use super::schema::{Location, Property};
 use super::{Arguments, labels, plain_text};
 use crate::client::Client;
 use crate::console::form::{Field, FieldKind, Form};
-use crate::console::words::{Translations, english};
+use crate::console::i18n::{Translations, english};
 use crate::error::{Failure, describe_read_error};
 use crate::{limits, text};
 

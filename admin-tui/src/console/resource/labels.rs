@@ -4,7 +4,7 @@
 use super::catalogue::Entry;
 use super::schema::Property;
 use crate::console::form;
-use crate::console::words::Translations;
+use crate::console::i18n::Translations;
 
 pub fn title<'a>(entry: &'a Entry, translations: &'a Translations) -> &'a str {
     translations.find(&format!("api {}", entry.title)).unwrap_or_else(|| translations.translate(&entry.title))

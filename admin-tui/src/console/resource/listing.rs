@@ -8,7 +8,7 @@ use super::catalogue::Entry;
 use super::invocation::request_target;
 use super::{Arguments, plain_text};
 use crate::console::app::Position;
-use crate::console::due::Freshness;
+use crate::console::scheduler::Freshness;
 use crate::console::form::FieldKind;
 
 const PAGE_ROWS: usize = 100;

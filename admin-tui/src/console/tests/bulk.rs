@@ -1,7 +1,7 @@
 //! Large sites: teams, marks, bulk actions, long names and the detail pane.
 
 use super::*;
-use crate::console::act::{UserAction, WriteRequest};
+use crate::console::action::{UserAction, WriteRequest};
 use crate::console::form::job::{Job, Outcome};
 
 const SMALL: (u16, u16) = (80, 24);

@@ -4,7 +4,7 @@ use serde_json::json;
 use strowger_api::{Conversation, MessageProblem};
 
 use super::TestConsole;
-use crate::console::act::WriteRequest;
+use crate::console::action::WriteRequest;
 use crate::console::app::Effect;
 use crate::console::model::TopicResponse;
 

@@ -1,7 +1,7 @@
 //! Call history, node gauges, trend charts and alarm acknowledgement.
 
 use super::*;
-use crate::console::act::WriteRequest;
+use crate::console::action::WriteRequest;
 use crate::console::model::PathResponse;
 
 #[test]

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use strowger_api::ops::{self, Content, Hint};
 
 use super::*;
-use crate::console::act::menu::MenuCommand;
-use crate::console::act::{UserAction, WriteRequest};
+use crate::console::action::menu::MenuCommand;
+use crate::console::action::{UserAction, WriteRequest};
 use crate::console::app::Mode;
-use crate::console::ask::PromptPurpose;
+use crate::console::prompt::PromptPurpose;
 use crate::console::form::FieldKind;
 use crate::console::model::PathResponse;
 use crate::console::resource::catalogue::{self, Entry};
 use crate::console::resource::invocation::{Invocation, request_target};
 use crate::console::resource::labels;
 use crate::console::resource::permissions::Permissions;
-use crate::console::words::Languages;
+use crate::console::i18n::Languages;
 
 impl TestConsole {
     fn list_path(&self) -> String {

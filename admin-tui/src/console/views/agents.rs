@@ -8,7 +8,7 @@ use crate::console::grid::{
     text_cell,
 };
 use crate::console::target::{Target, TargetKind};
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::{limits, text};
 
 pub static ATTENTION_COLUMNS: [Column; 4] =

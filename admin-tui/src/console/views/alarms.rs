@@ -4,14 +4,14 @@
 use strowger_api::{Alarm, DashboardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
-use super::talks::{WRITE_BACK_FAILING, REPORT_MISSING};
+use super::cdrs::{WRITE_BACK_FAILING, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped};
 use crate::console::grid::{Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell};
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::text;
 
 /// Alarm code: an agent requests help.

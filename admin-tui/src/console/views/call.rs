@@ -4,11 +4,11 @@
 use strowger_api::{Call, Leg, Quality};
 
 use super::calls::{name, position_cell, tone};
-use super::card::interaction_lines;
+use super::customer_details::interaction_lines;
 use super::{Line, ViewContext, field, heading, starred_label};
 use crate::console::grid::{Tone, duration_cell, optional_text_cell, text_cell};
 use crate::console::target::TargetKind;
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::text;
 
 /// Below this MOS, many users are dissatisfied (ITU-T G.109).
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
     use crate::console::model::Model;
     use crate::console::views::LineStyle;
-    use crate::console::words::Translations;
+    use crate::console::i18n::Translations;
 
     #[test]
     fn audio_line_lists_only_available_metrics() {

@@ -9,7 +9,7 @@ use crate::console::grid::{
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
-use crate::console::words::Translations;
+use crate::console::i18n::Translations;
 use crate::{limits, text};
 
 /// Deadlines closer than this are highlighted.

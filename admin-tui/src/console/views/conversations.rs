@@ -11,7 +11,7 @@ use crate::console::grid::{
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
-use crate::console::words::english;
+use crate::console::i18n::english;
 use crate::{limits, text};
 
 pub static COLUMNS: [Column; 6] = [

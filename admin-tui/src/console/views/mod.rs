@@ -7,21 +7,21 @@ mod call;
 mod calls;
 mod campaign_live;
 mod campaigns;
-mod card;
+mod customer_details;
 mod cases;
 mod conversations;
 mod customers;
 mod history;
 mod lead_lists;
-mod machines;
+mod telephony;
 mod mailboxes;
 mod nodes;
 mod outcomes;
 mod queues;
 mod resource;
 mod reviews;
-mod steps;
-mod talks;
+mod funnel;
+mod cdrs;
 mod targets;
 mod trunks;
 
@@ -36,7 +36,7 @@ use super::grid::{Cell, Grid, Row, Tone, optional_text_cell, text_cell as cell};
 use super::model::{Model, Topic};
 use super::target::{HasTarget, Target, TargetKind};
 use super::view::{Pane, View};
-use super::words::{Translations, english};
+use super::i18n::{Translations, english};
 use crate::text;
 
 #[derive(Clone, Copy, Debug)]
@@ -240,12 +240,12 @@ pub fn grid(pane: Pane, ctx: &ViewContext<'_>, filter: &str) -> Grid {
     };
     let grid = match view {
         View::Replay | View::QueueStatistics | View::AgentStatistics | View::Staffing | View::FullText => {
-            return super::past::grid(ctx, view, filter);
+            return super::historical::grid(ctx, view, filter);
         }
         View::Queues => queues::grid(ctx),
         View::Agents => agents::grid(ctx),
         View::Calls => calls::grid(ctx),
-        View::Phones => machines::phones(ctx),
+        View::Phones => telephony::phones(ctx),
         View::Nodes => nodes::grid(ctx),
         View::Trunks => trunks::grid(ctx),
         View::Abandoned => customers::abandoned(ctx),
@@ -255,13 +255,13 @@ pub fn grid(pane: Pane, ctx: &ViewContext<'_>, filter: &str) -> Grid {
         View::Channels => conversations::channels(ctx),
         View::Resources => resource::grid(ctx),
         View::Adherence => adherence::grid(ctx),
-        View::Hours => machines::hours(ctx),
+        View::Hours => telephony::hours(ctx),
         View::CallReasons => cases::call_reasons(ctx),
         View::Campaigns => campaigns::grid(ctx),
-        View::Funnel => steps::grid(ctx),
-        View::WriteBacks => talks::pending_write_backs(ctx),
+        View::Funnel => funnel::grid(ctx),
+        View::WriteBacks => cdrs::pending_write_backs(ctx),
         View::Targets => targets::grid(ctx),
-        View::Recordings => talks::recordings(ctx),
+        View::Recordings => cdrs::recordings(ctx),
         View::Reviews => reviews::grid(ctx),
         View::Overview | View::Alarms | View::Search | View::Cases | View::History => alarms::grid(ctx),
     };
@@ -282,10 +282,10 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &agents::COLUMNS,
         &calls::STUCK,
         &calls::COLUMNS,
-        &machines::PHONES,
+        &telephony::PHONES,
         &resource::INDEX,
         &adherence::COLUMNS,
-        &machines::HOURS,
+        &telephony::HOURS,
         &nodes::COLUMNS,
         &trunks::COLUMNS,
         &customers::ABANDONED,
@@ -296,13 +296,13 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &cases::COLUMNS,
         &cases::CALL_REASON_COLUMNS,
         &campaigns::COLUMNS,
-        &steps::COLUMNS,
-        &talks::WRITE_BACKS,
-        &talks::RECORDINGS,
+        &funnel::COLUMNS,
+        &cdrs::WRITE_BACKS,
+        &cdrs::RECORDINGS,
         &reviews::COLUMNS,
         &history::COLUMNS,
     ];
-    let headings = all.into_iter().flatten().chain(super::past::columns()).map(|column| column.heading);
+    let headings = all.into_iter().flatten().chain(super::historical::columns()).map(|column| column.heading);
     headings.filter(|heading| !heading.is_empty())
 }
 
@@ -382,8 +382,8 @@ fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Call => call::detail(ctx, id),
         TargetKind::Abandoned => customers::abandoned_detail(ctx, id),
         TargetKind::Callback => customers::callback_detail(ctx, id),
-        TargetKind::Customer => card::detail(ctx, id),
-        TargetKind::Cdr => talks::detail(ctx, id),
+        TargetKind::Customer => customer_details::detail(ctx, id),
+        TargetKind::Cdr => cdrs::detail(ctx, id),
         TargetKind::Review => reviews::detail(ctx, id),
         TargetKind::OutcomeCalls => outcomes::outcome_calls(ctx, target),
         TargetKind::Case => cases::detail(ctx, id),
@@ -392,19 +392,19 @@ fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Tasks => campaigns::tasks(ctx, target),
         TargetKind::Task => campaigns::task(ctx, id),
         TargetKind::DryRun => campaigns::dry_run(ctx, id),
-        TargetKind::FunnelStage => steps::stage_detail(ctx, id),
-        TargetKind::Segment => steps::segment_detail(ctx, id),
+        TargetKind::FunnelStage => funnel::stage_detail(ctx, id),
+        TargetKind::Segment => funnel::segment_detail(ctx, id),
         TargetKind::Document => resource::document(ctx),
         TargetKind::Mailbox => mailboxes::detail(ctx, id),
         TargetKind::Message => mailboxes::voicemail_detail(ctx, id),
-        TargetKind::Phone => machines::phone(ctx, id),
+        TargetKind::Phone => telephony::phone(ctx, id),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(ctx, id),
         TargetKind::Channel => conversations::channel_detail(ctx, id),
         TargetKind::Resource => resource::detail(ctx, id).unwrap_or_default(),
-        TargetKind::Hours => machines::hours_detail(ctx, id),
+        TargetKind::Hours => telephony::hours_detail(ctx, id),
         TargetKind::Node => nodes::detail(ctx, id),
         TargetKind::Trunk => trunks::detail(ctx, id),
-        TargetKind::Ladder => super::past::ladder::detail(ctx, id),
+        TargetKind::Ladder => super::historical::ladder::detail(ctx, id),
         TargetKind::Historical | TargetKind::Cases | TargetKind::List => Vec::new(),
     }
 }
@@ -493,7 +493,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
     let id = target.id.as_str();
     let name = match target.kind {
         TargetKind::Agent => model.agent(id).map(|agent| agent_label(agent.name.as_deref(), id)),
-        TargetKind::Call | TargetKind::Cdr => calls::name(model, id).or_else(|| talks::name(model, id)),
+        TargetKind::Call | TargetKind::Cdr => calls::name(model, id).or_else(|| cdrs::name(model, id)),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
         TargetKind::Resource => resource::name(model, id),
         TargetKind::Case => cases::name(model, id),
@@ -501,7 +501,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         TargetKind::LeadList => model.lead_list(id).map(|list| list.name.clone()),
         TargetKind::Task => campaigns::task_name(model, id),
         TargetKind::OutcomeCalls => Some(outcomes::name(id).to_owned()),
-        TargetKind::Segment => steps::name(model, id),
+        TargetKind::Segment => funnel::name(model, id),
         TargetKind::Abandoned | TargetKind::Callback | TargetKind::Customer => customers::name(model, target),
         TargetKind::Message => {
             let message = model.messages.iter().find(|message| message.id == id);
@@ -537,7 +537,7 @@ pub fn breadcrumb(model: &Model, translations: &Translations, target: &Target) -
         TargetKind::Message if mailboxes::is_greeting(model, &target.id) => {
             translations.translate("personal greeting").to_owned()
         }
-        TargetKind::FunnelStage => translations.translate(steps::stage_title(&target.id).unwrap_or("")).to_owned(),
+        TargetKind::FunnelStage => translations.translate(funnel::stage_title(&target.id).unwrap_or("")).to_owned(),
         TargetKind::Tasks => {
             let state = target.id.split(' ').next().unwrap_or_default();
             state_label(translations, "task", state).to_owned()

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{LINE_WIDTH, Line, ViewContext, field, heading, plain, talks, wrapped};
+use super::{LINE_WIDTH, Line, ViewContext, field, heading, plain, cdrs, wrapped};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, priority_column, row, text_cell};
 use crate::console::model::Model;
 use crate::console::resource::{catalogue, labels, rows};
@@ -24,7 +24,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     };
     let rows = listing.rows().map(|(id, record)| {
         let cells = table.fields.iter().map(|name| column_cell(ctx, name, &record[name]));
-        let has_alarm = listing.entry.alarm().is_some_and(|code| talks::alarm(ctx, code, id).is_some());
+        let has_alarm = listing.entry.alarm().is_some_and(|code| cdrs::alarm(ctx, code, id).is_some());
         let has_failed =
             matches!(record["state"].as_str(), Some("failed" | "unknown")) || record["restarts"].as_u64() > Some(0);
         row(TargetKind::Resource, id, cells.collect()).with_alias(Some(id)).urgent(has_alarm || has_failed)
@@ -94,7 +94,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
     let listing = ctx.model.resources.stack.last()?;
     let (record, table) = (listing.row(id)?, listing.entry.table.as_ref()?);
     let mut lines = vec![heading(id)];
-    lines.extend(listing.entry.alarm().into_iter().flat_map(|code| talks::alarm_lines(ctx, code, id)));
+    lines.extend(listing.entry.alarm().into_iter().flat_map(|code| cdrs::alarm_lines(ctx, code, id)));
     let noun = listing.entry.operation.name.strip_suffix(" list");
     if let Some(kind) = noun.and_then(rows::linked_kind) {
         lines.push(plain(ctx.translate("open its page")).with_target(kind, id));

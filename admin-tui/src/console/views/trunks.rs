@@ -89,7 +89,7 @@ mod tests {
     use super::*;
     use crate::console::model::{Model, TopicResponse};
     use crate::console::views::LineStyle;
-    use crate::console::words::Translations;
+    use crate::console::i18n::Translations;
 
     fn trunk(name: &str, state: &str) -> Trunk {
         Trunk {

@@ -15,7 +15,7 @@ pub mod optional_bytes;
 pub mod strict;
 #[cfg(test)]
 mod tests;
-mod texts;
+mod strings;
 mod token;
 
 use std::cell::Cell;
@@ -26,7 +26,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::decoder::Decoder;
-pub use self::texts::rewrite_strings;
+pub use self::strings::rewrite_strings;
 
 /// A larger scratch buffer is not reused.
 const SCRATCH_BYTES_MAX: usize = 128 << 10;

@@ -13,7 +13,7 @@ use strowger_model::call::{LegRole, LegRow};
 use strowger_model::crm::lead;
 use strowger_model::ids::{CallId, CustomerId, QueueName};
 use strowger_model::statistics::statement::BillingTerms;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use jiff::civil::Date;
 use strowger_formats::table::cell::{excerpt, is_placeholder, parse_bool};
 use strowger_formats::table::{CellFormat, Error, Field, Row, Schema, Table, fold};
-use strowger_site::walk::is_dtmf_sequence;
+use strowger_site::simulation::is_dtmf_sequence;
 
 use crate::limits;
 use crate::time::{self, Clock};

@@ -20,7 +20,7 @@ use strowger_model::outbound::compliance::read_compliance;
 use strowger_model::ports::FEATURE_LEVEL;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use self::campaigns::{Dialer, OutboundCall};
 use self::chats::Visitor;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use strowger_model::ids::TrunkName;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::input::list;
 use crate::time::{self, Clock};

@@ -6,7 +6,7 @@ use strowger_formats::table::cell::excerpt;
 use strowger_formats::table::date::DateOrder;
 use strowger_formats::table::{Error, Locale, Options, Table};
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::{RehearseOptions, limits};
 

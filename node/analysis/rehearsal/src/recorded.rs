@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strowger_model::ids::QueueName;
-use strowger_model::statistics::tally::{StatsEvent, StatsCounters};
+use strowger_model::statistics::counters::{StatsEvent, StatsCounters};
 
 use crate::scenario::Rehearsal;
 

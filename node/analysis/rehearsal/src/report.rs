@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Serialize, Serializer};
-use strowger_model::statistics::tally::{Formula, StatsCounters};
+use strowger_model::statistics::counters::{Formula, StatsCounters};
 
 use crate::engine::{Outcome, Run};
 use crate::estimate::Estimate;

@@ -7,7 +7,7 @@ use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
 use strowger_model::ids::{Extension, QueueName};
 use strowger_model::site::{NumberSpec, Site, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::RehearseOptions;
 use crate::calls::Profile;

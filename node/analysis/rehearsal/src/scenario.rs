@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 use strowger_formats::table::{Error, Options, Source, Table};
 use strowger_model::ids::AgentId;
 use strowger_planning::shifts::{self, Shift};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::failure::{Component, Failure};
 use crate::presence::{self, WorkPeriod};

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use strowger_formats::table::Error;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use crate::input::input_error;
 use crate::recorded::RecordedCalls;

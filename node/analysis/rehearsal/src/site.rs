@@ -9,9 +9,9 @@ use std::path::Path;
 use strowger_model::ids::{AgentId, BlobId, TrunkName};
 use strowger_model::site::{FailoverMode, OutcomeRule, Site, TrunkSpec};
 use strowger_planning::shifts::alias_key;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;
-use strowger_site::{ParsedSite, files, sound};
+use strowger_site::{ParsedSite, files, audio};
 
 use crate::time::DAY;
 use crate::{input, workload};
@@ -129,7 +129,7 @@ fn connect_phones(site: &mut Site) {
 fn audio_lengths(parsed: &ParsedSite) -> BTreeMap<BlobId, u64> {
     let recorded = |id: BlobId| {
         let bytes = parsed.blobs.get(&id).filter(|_| !parsed.site.tts_cache.values().any(|spoken| *spoken == id))?;
-        Some((id, sound::decode("prompt.wav", bytes).ok()?.duration_ms()))
+        Some((id, audio::decode("prompt.wav", bytes).ok()?.duration_ms()))
     };
     let tts_duration_ms =
         |text: &str| text.chars().map(|c| if c < '\u{2e80}' { LETTER_MS } else { CJK_MS }).sum::<u64>();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, CampaignName, QueueName};
 use strowger_model::site::{CampaignSpec, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::input::list;
 use crate::scenario::Scenario;

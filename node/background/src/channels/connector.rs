@@ -9,7 +9,7 @@ use strowger_model::ids::{AccountId, TenantId};
 use strowger_model::site::{AccountSpec, Site};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::failure::{Backoff, redact};
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_platform::http_client::Credential;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;

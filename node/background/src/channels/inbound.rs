@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::{Attachment, ConversationChange, ConversationReply, InboundMessage, MessageContent};
 use strowger_model::limits::OPEN_CONVERSATIONS;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_model::conversation::{Attachment, ConversationRow, Medium, Message, MessageId, SendResult, read};
 use strowger_model::limits::LABEL_BYTES;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::conversation;
 use tokio::time::{Instant, timeout};
 

@@ -12,7 +12,7 @@ use strowger_model::crm::field::{Decimal, FieldType};
 use strowger_model::ids::{CaseId, TenantId, WebhookName};
 use strowger_model::operations::job::QueueId;
 use strowger_model::site::{LookupSpec, Site, WebhookSpec};
-use strowger_platform::lookup::answers::LookupResult;
+use strowger_platform::lookup::result::LookupResult;
 use strowger_platform::masking::Mask;
 use strowger_service::crm::fields::normalise_value;
 use strowger_service::{NodeContext, view};

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use strowger_analytics::ReportingDbError;
 use strowger_analytics::provenance::Provenance;
-use strowger_model::crm::person::redact_numbers;
-use strowger_platform::erasure_marks::ErasedSubjects;
+use strowger_model::crm::data_subject::redact_numbers;
+use strowger_platform::tombstones::ErasedSubjects;
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use zip::write::SimpleFileOptions;

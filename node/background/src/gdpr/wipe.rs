@@ -17,7 +17,7 @@ use strowger_model::crm::ErasureRow;
 use strowger_model::ids::{NodeId, TenantId};
 use strowger_model::ports::Table;
 use strowger_model::time::TimeMs;
-use strowger_platform::erasure_marks::{AWAITS_POSTGRES, ErasedSubjects};
+use strowger_platform::tombstones::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_platform::logging;
 use strowger_service::NodeContext;
 use strowger_state::State;

@@ -17,7 +17,7 @@ use strowger_model::operations::job::{EXPIRED, QueueId};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::ports::Table;
 use strowger_model::site::WebhookSpec;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};

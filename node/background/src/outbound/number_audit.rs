@@ -17,7 +17,7 @@ use strowger_model::outbound::recipient::is_address_key;
 use strowger_model::outbound::task::keys;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::crm::customers::{propose, read_blocking};

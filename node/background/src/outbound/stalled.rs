@@ -12,7 +12,7 @@ use strowger_model::outbound::task::{keys, read_task};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::view::outbound::stalled_campaign::{StallReason, stall_reason};

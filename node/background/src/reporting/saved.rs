@@ -10,7 +10,7 @@ use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Tab
 use strowger_model::ivr::speech::Language;
 use strowger_model::site::{ReportChart, SavedReportSpec, Site};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::security::access_scope::AccessScope;

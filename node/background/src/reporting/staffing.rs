@@ -7,7 +7,7 @@ use strowger_analytics::statistics::{self, IntervalSelection, StatsGrouping};
 use strowger_api::CallStats;
 use strowger_model::ids::{AgentId, ClientName};
 use strowger_model::site::{AgentSpec, Site};
-use strowger_model::statistics::tally::permille;
+use strowger_model::statistics::counters::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 

@@ -14,7 +14,7 @@ use strowger_model::site::Site;
 use strowger_model::targets::TargetChange;
 use strowger_model::time::TimeMs;
 use strowger_platform::config::MailConfig;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::view::operations::alarms::Finding;

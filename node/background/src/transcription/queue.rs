@@ -13,7 +13,7 @@ use strowger_model::recording::RecordingRow;
 use strowger_model::scan::scan_all;
 use strowger_model::site::{Site, TranscriptionSpec};
 use strowger_model::transcript::{TranscriptChange, TranscriptRow, Utterance, queue_prefix};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 
 use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};

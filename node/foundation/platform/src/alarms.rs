@@ -12,14 +12,14 @@ use strowger_actors::command_client::CommandClient;
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::NODE_ALARMS_MAX;
-use strowger_model::operations::condition::NodeAlarm;
-pub use strowger_model::operations::condition::Severity;
+use strowger_model::operations::node_alarm::NodeAlarm;
+pub use strowger_model::operations::node_alarm::Severity;
 use strowger_model::time::TimeMs;
 use strowger_state::SharedState;
 use tokio::sync::Notify;
 
 pub use crate::clock::wall;
-use crate::fault::code;
+use crate::operator_error::code;
 
 /// Minimum time between reports, so that a flapping alarm does not flood the log.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);

@@ -10,7 +10,7 @@ use std::path::Path;
 use strowger_model::cluster::host::{BackupStatus, FailedBackup, RetainedBackup};
 
 use crate::alarms::wall;
-use crate::fault::OperatorError;
+use crate::operator_error::OperatorError;
 
 const FILE: &str = "backups.json";
 /// Read limit for the file, which takes a few hundred bytes per backup.
@@ -89,7 +89,7 @@ mod tests {
     use strowger_model::time::TimeMs;
 
     use super::*;
-    use crate::fault::code;
+    use crate::operator_error::code;
 
     #[test]
     fn failed_attempt_keeps_last_backup_time() {

@@ -12,7 +12,7 @@ use strowger_cluster::identity::{self, Identity, JoinedNode};
 use strowger_cluster::{IdentityError, JoinError};
 
 use crate::config::NodeConfig;
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::secrets::Vault;
 
 /// Bootstraps a single-node cluster.

@@ -30,7 +30,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::alarms::{NodeAlarms, Severity, wall};
 use crate::config::TlsFiles;
-use crate::fault::code;
+use crate::operator_error::code;
 use crate::limits;
 
 /// Issues a certificate for the current [`Source::inputs`], valid for the given range of Unix seconds.

@@ -5,12 +5,12 @@ use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
-use strowger_cluster::{Cluster, beat};
+use strowger_cluster::{Cluster, ticker};
 use strowger_model::ids::NodeId;
 use strowger_model::time::TimeMs;
 
 use crate::alarms::NodeAlarms;
-use crate::fault::code;
+use crate::operator_error::code;
 use crate::{clock_offset, limits};
 
 /// Consecutive checks that must find skew before the alarm is raised. By then cluster time has converged on the
@@ -38,7 +38,7 @@ pub fn system() -> TimeMs {
 
 /// Raises an alarm when the system clock differs from cluster time. Node alarms propagate to every node.
 pub async fn watch_skew(node: NodeId, alarms: NodeAlarms) {
-    let mut ticker = beat::aligned_interval(limits::CHECK_INTERVAL);
+    let mut ticker = ticker::aligned_interval(limits::CHECK_INTERVAL);
     let (key, mut checks) = (node.to_string(), 0_u32);
     loop {
         ticker.tick().await;

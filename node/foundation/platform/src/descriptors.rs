@@ -13,7 +13,7 @@ use rustix::io::{DupFlags, dup3, fcntl_dupfd_cloexec};
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
 use crate::alarms::NodeAlarms;
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::limits;
 
 /// The minimum limit at which the node can run.

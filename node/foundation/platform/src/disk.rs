@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use strowger_model::cluster::host::DiskStatus;
 use strowger_supervisor::task;
 
-use crate::fault::code;
+use crate::operator_error::code;
 
 const MIB: u64 = 1 << 20;
 /// The reserve file, in the data directory.

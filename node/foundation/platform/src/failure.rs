@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use strowger_model::crm::person::redact_numbers;
+use strowger_model::crm::data_subject::redact_numbers;
 pub use strowger_types::backoff::Backoff;
 
 use crate::http_client::{Response, SendError};

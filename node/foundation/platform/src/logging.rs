@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use strowger_model::crm::person::{REDACTED, redact_numbers};
+use strowger_model::crm::data_subject::{REDACTED, redact_numbers};
 use strowger_model::site::PrivacyLevel;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
@@ -17,7 +17,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::config::{LogConfig, LogLevel};
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::masking::Mask;
 
 /// Opens the log and installs the panic hook. Call it once.

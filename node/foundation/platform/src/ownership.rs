@@ -6,7 +6,7 @@ use std::os::unix::fs::lchown;
 use std::path::Path;
 
 use crate::config::NodeConfig;
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 
 /// The system's user database (passwd(5)).
 const PASSWD: &str = "/etc/passwd";

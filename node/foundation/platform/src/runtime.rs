@@ -6,7 +6,7 @@ use std::thread::available_parallelism;
 use strowger_model::encoding::strict;
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 
 /// The output format of an offline command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]

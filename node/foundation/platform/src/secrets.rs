@@ -31,7 +31,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{DigestAlgorithm, LookupSource};
 use subtle::ConstantTimeEq;
 
-use crate::erasure_marks::TombstoneKey;
+use crate::tombstones::TombstoneKey;
 use crate::limits;
 
 const VERSION: u8 = 1;

@@ -8,12 +8,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use strowger_model::misread;
+use strowger_model::toml_error;
 pub use strowger_model::nearest::nearest;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::fault::OperatorError;
+use crate::operator_error::OperatorError;
 
 #[derive(Clone, Copy, Debug)]
 pub struct TomlErrorCodes {
@@ -82,7 +82,7 @@ impl<'t> TomlSource<'t> {
     pub fn parse(&self) -> Result<Spanned<DeTable<'t>>, OperatorError> {
         DeTable::parse(self.text).map_err(|error| {
             let offset = error.span().map(|span: Range<usize>| span.start);
-            let what = misread::explain_toml_error(self.text, offset, error.message());
+            let what = toml_error::explain_toml_error(self.text, offset, error.message());
             let location = self.location(offset.unwrap_or(0));
             OperatorError::new(self.codes.syntax, what, "correct the TOML syntax").at(location)
         })

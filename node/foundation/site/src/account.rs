@@ -4,11 +4,11 @@ use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
 use strowger_model::limits::{CAPACITY_MAX, LABEL_BYTES};
 use strowger_model::site::AccountSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::{AgentKey, SiteKey, read_into};
 use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
 
@@ -100,7 +100,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         },
     )
     .since(2)
-    .display_with(|account| words::optional(account.survey.as_ref())),
+    .display_with(|account| display::optional(account.survey.as_ref())),
 ];
 
 pub(super) const CAPACITY: AgentKey = AgentKey::custom(
@@ -117,7 +117,7 @@ pub(super) const CAPACITY: AgentKey = AgentKey::custom(
     },
 )
 .since(2)
-.display_with(|agent| words::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
+.display_with(|agent| display::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
 
 /// The channel-specific keys of a section.
 pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use strowger_model::ids::{ClientName, FlowName, HoursName, LookupName, QueueName};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::look_up::parse_ca_bundle;
+use super::lookup::parse_ca_bundle;
 use super::read::{Part, SiteReader};
-use super::words;
+use super::display;
 
 type ReadFn<'s> = Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
 
@@ -34,7 +34,7 @@ impl<T: Display> Slot<T> for T {
 
 impl<T: Display> Slot<T> for Option<T> {
     fn display_value(&self) -> String {
-        words::optional(self.as_ref())
+        display::optional(self.as_ref())
     }
 }
 
@@ -84,7 +84,7 @@ where
     for<'c> &'c C: IntoIterator<Item = &'c T>,
 {
     Binding {
-        display_value: words::list(&*field),
+        display_value: display::list(&*field),
         read: Box::new(move |reader, part, key| {
             if let Some(texts) = part.texts(key)? {
                 let items = texts.into_iter().map(|text| resolve(reader, text));
@@ -98,7 +98,7 @@ where
 /// The CA certificates in a PEM file. Diffs show their hash.
 pub(super) fn ca_file(field: &mut Option<String>) -> Binding<'_> {
     Binding {
-        display_value: words::optional(field.as_deref().map(words::short_hash)),
+        display_value: display::optional(field.as_deref().map(display::short_hash)),
         ..resolved(field, |reader, path| parse_ca_bundle(&path, reader.attachment(&path)?))
     }
 }

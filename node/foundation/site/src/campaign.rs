@@ -7,14 +7,14 @@ use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
 use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::site::{CampaignSpec, Retry, Site};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{
     Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value, read_name, value_error,
 };
-use super::{bind, tables, words};
+use super::{bind, tables, display};
 use crate::limits;
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -64,7 +64,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|campaign| words::list(&campaign.agents)),
+    .display_with(|campaign| display::list(&campaign.agents)),
     CampaignKey::bound(
         "skills",
         "\"lang>=2\"",
@@ -82,7 +82,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|campaign| words::optional(campaign.when.as_ref())),
+    .display_with(|campaign| display::optional(campaign.when.as_ref())),
     CampaignKey::bound(
         "hours",
         "\"office\"",
@@ -109,7 +109,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     ).since(1)
     .display_with(|campaign| {
         let abroad = campaign.abroad.iter();
-        words::list(abroad.map(|(prefix, hours)| format!("{prefix}={hours}")))
+        display::list(abroad.map(|(prefix, hours)| format!("{prefix}={hours}")))
     }),
     CampaignKey::number(
         "attempts",
@@ -141,7 +141,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     ).since(1)
     .display_with(|campaign| {
         let rules = campaign.retry.iter();
-        words::list(rules.map(|(outcome, next)| format!("{outcome}={}", format_retry(*next))))
+        display::list(rules.map(|(outcome, next)| format!("{outcome}={}", format_retry(*next))))
     }),
     CampaignKey::custom(
         "redial",
@@ -157,7 +157,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     ).since(3)
     .display_with(|campaign| {
         let rules = campaign.redial.iter();
-        words::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), format_retry(*next))))
+        display::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), format_retry(*next))))
     }),
     CampaignKey::number(
         "attempts_per_week",
@@ -211,7 +211,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     ).since(1)
     .requires("when")
-    .display_with(|campaign| words::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
+    .display_with(|campaign| display::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
     CampaignKey::text(
         "trunk",
         "\"carrier\"",
@@ -223,7 +223,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|campaign| words::optional(campaign.trunk.as_ref())),
+    .display_with(|campaign| display::optional(campaign.trunk.as_ref())),
     CampaignKey::bound(
         "caller_id",
         "\"+4930123450\"",
@@ -242,7 +242,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "pop",
         "\"https://crm.example/leads/{external_id}\"",
         "screen pop URL as in `[[queue]]`, which may also use any [lead column](../supervisors/lead-columns.md); defaults to the queue's, then the client's",
-        |campaign| bind::parsed(&mut campaign.pop, super::workplace::parse_pop_url),
+        |campaign| bind::parsed(&mut campaign.pop, super::desktop::parse_pop_url),
     ).since(3),
     CampaignKey::enumeration(
         "pace",
@@ -267,7 +267,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(3)
-    .display_with(|campaign| words::list(&campaign.required_fields)),
+    .display_with(|campaign| display::list(&campaign.required_fields)),
     CampaignKey::seconds(
         "wrap_s",
         "30",
@@ -296,7 +296,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|campaign| words::optional(campaign.until)),
+    .display_with(|campaign| display::optional(campaign.until)),
 ];
 
 /// Parses an outcome action: `done`, `never` or `again in N units`.
@@ -401,8 +401,8 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
     let lines = campaigns.map(|(name, spec)| {
         let agents = match (&spec.queue, spec.agents.is_empty()) {
             (Some(queue), true) => format!("agents of {queue}"),
-            (Some(queue), false) => format!("agents of {queue}, {}", words::list(&spec.agents)),
-            (None, false) => words::list(&spec.agents),
+            (Some(queue), false) => format!("agents of {queue}, {}", display::list(&spec.agents)),
+            (None, false) => display::list(&spec.agents),
             (None, true) => "all agents".to_owned(),
         };
         let targets = match &spec.when {

@@ -7,14 +7,14 @@ use strowger_model::ids::AccountId;
 use strowger_model::ivr::flow::lookup::CALLER;
 use strowger_model::outbound::recipient::BUILT_IN;
 use strowger_model::site::{CampaignSpec, VariantSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, read_into};
 use super::limit::{format_amount, parse_money};
 use super::naming::{validate_name, value_error};
 use super::read::{Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
-use super::{bind, words};
+use super::{bind, display};
 
 type CampaignKey = SiteKey<CampaignSpec>;
 type VariantKey = SiteKey<VariantSpec>;
@@ -68,7 +68,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     )
     .since(2)
     .requires("text")
-    .display_with(|spec| words::optional(spec.content.message_cost.map(format_amount))),
+    .display_with(|spec| display::optional(spec.content.message_cost.map(format_amount))),
     CampaignKey::number("lines", "10", 1..=1_000, "maximum concurrent IVR calls", |spec| &mut spec.content.lines)
         .since(2)
         .requires("flow"),
@@ -90,7 +90,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(&spec.content.fields)),
+    .display_with(|spec| display::list(&spec.content.fields)),
     CampaignKey::seconds(
         "remind_s",
         "86400",
@@ -110,7 +110,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     )
     .since(2)
     .requires("flow")
-    .display_with(|spec| words::list(&spec.content.questions)),
+    .display_with(|spec| display::list(&spec.content.questions)),
     CampaignKey::number("quota", "400", 1..=1_000_000, "complete responses after which dialling stops", |spec| {
         &mut spec.content.quota
     })
@@ -132,7 +132,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     )
     .since(2)
     .requires("questions")
-    .display_with(|spec| words::list(spec.content.quotas.iter().map(|(cell, quota)| format!("{cell}: {quota}")))),
+    .display_with(|spec| display::list(spec.content.quotas.iter().map(|(cell, quota)| format!("{cell}: {quota}")))),
     CampaignKey::bound(
         "quota_flow",
         "\"thanks\"",
@@ -161,7 +161,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(spec.content.variants.iter().map(variant_summary))),
+    .display_with(|spec| display::list(spec.content.variants.iter().map(variant_summary))),
     CampaignKey::texts(
         "conversion",
         "[\"sale\"]",
@@ -180,7 +180,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(&spec.content.conversion)),
+    .display_with(|spec| display::list(&spec.content.conversion)),
 ];
 
 pub(super) const VARIANT: &[VariantKey] = &[
@@ -268,11 +268,11 @@ fn parse_template(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 fn quoted(text: Option<&str>) -> String {
-    words::optional(text.map(|text| format!("{text:?}")))
+    display::optional(text.map(|text| format!("{text:?}")))
 }
 
 fn account_name(spec: &CampaignSpec, medium: Medium) -> String {
-    words::optional(spec.content.account.as_ref().filter(|id| id.medium() == medium).map(AccountId::name))
+    display::optional(spec.content.account.as_ref().filter(|id| id.medium() == medium).map(AccountId::name))
 }
 
 fn variant_summary(variant: &VariantSpec) -> String {

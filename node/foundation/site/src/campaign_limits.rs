@@ -5,7 +5,7 @@
 
 use strowger_model::limits::ATTEMPTS_PER_WEEK_MAX;
 use strowger_model::site::CampaignSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use crate::read::{Part, invalid_value};
 

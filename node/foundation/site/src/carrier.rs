@@ -2,14 +2,14 @@
 
 use strowger_model::ids::TrunkName;
 use strowger_model::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_sip::message::{Scheme, Uri};
 use strowger_sip::transport::Protocol;
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 pub(super) const ACCOUNT: &[TrunkKey] = &[
@@ -31,7 +31,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         },
     ).since(1)
     .requires("user")
-    .display_with(|trunk| words::optional(trunk.registrar())),
+    .display_with(|trunk| display::optional(trunk.registrar())),
     TrunkKey::bound(
         "outbound_proxy",
         "\"sip:192.0.2.49:5060\"",
@@ -49,7 +49,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         },
     ).since(1)
     .requires("password_file")
-    .display_with(|trunk| words::optional(trunk.account.as_ref().map(|account| &account.user))),
+    .display_with(|trunk| display::optional(trunk.account.as_ref().map(|account| &account.user))),
     TrunkKey::text(
         "login",
         "\"acme-7\"",
@@ -60,7 +60,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         },
     ).since(1)
     .requires("user")
-    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|account| account.login.as_ref()))),
+    .display_with(|trunk| display::optional(trunk.account.as_ref().and_then(|account| account.login.as_ref()))),
     TrunkKey::manual(
         "password_file",
         "\"telco.secret\"",
@@ -81,7 +81,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
         },
     ).since(1)
     .requires("user")
-    .display_with(|trunk| words::optional(trunk.account.as_ref().and_then(|account| account.realm.as_ref()))),
+    .display_with(|trunk| display::optional(trunk.account.as_ref().and_then(|account| account.realm.as_ref()))),
     TrunkKey::number(
         "expires_s",
         "300",
@@ -122,7 +122,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| words::non_empty(&trunk.dial_prefix)),
+    .display_with(|trunk| display::non_empty(&trunk.dial_prefix)),
     TrunkKey::enumeration(
         "from",
         "\"account\"",

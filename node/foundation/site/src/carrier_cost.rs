@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_model::ids::{ClientName, TrunkName};
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::{NumberKey, TrunkKey};
 use super::limit::parse_money;

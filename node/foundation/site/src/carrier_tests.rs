@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_model::codec::Codec;
 use strowger_model::ids::TrunkName;
 use strowger_model::site::{Account, DialFormat, TrunkAuth, TrunkDtmfMode};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::ParsedSite;
 use crate::read;

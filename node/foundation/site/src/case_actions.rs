@@ -10,11 +10,11 @@ use strowger_model::conversation::Medium;
 use strowger_model::crm::case::{CaseAction, CaseEffect, CaseState, CaseTrigger};
 use strowger_model::ids::{AccountId, KindName};
 use strowger_model::limits::CASE_ACTIONS;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::{SiteKey, non_default_values, one_of};
 use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 type ActionKey = SiteKey<CaseAction>;
 
@@ -41,7 +41,7 @@ pub(super) const ACTION: &[ActionKey] = &[
         },
     )
     .since(3)
-    .display_with(|action| words::optional(action.on.map(CaseTrigger::as_str))),
+    .display_with(|action| display::optional(action.on.map(CaseTrigger::as_str))),
     ActionKey::bound(
         "after",
         "\"check-stock\"",
@@ -207,7 +207,7 @@ impl SiteReader<'_> {
 
 /// Summarises an action for diffs. Its texts may be long, so they are hashed.
 pub(super) fn summary(action: &CaseAction) -> String {
-    let (keys, hash) = (non_default_values(ACTION, action).join(" "), words::short_hash(&format!("{action:?}")));
+    let (keys, hash) = (non_default_values(ACTION, action).join(" "), display::short_hash(&format!("{action:?}")));
     format!("{} ({keys}) {hash}", action.name)
 }
 

@@ -5,7 +5,7 @@ use strowger_model::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in
 use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
 use strowger_model::limits as core_limits;
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, read_into};
@@ -13,7 +13,7 @@ use super::kinds::{check_field_count, format_field, read_identifier, parse_title
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error,
 };
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type CaseKey = SiteKey<CaseSpec>;
@@ -71,7 +71,7 @@ pub(super) const CASE: &[CaseKey] = &[
         },
     )
     .since(1)
-    .display_with(|kind| words::list(kind.steps.iter().map(format_step))),
+    .display_with(|kind| display::list(kind.steps.iter().map(format_step))),
     CaseKey::custom(
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
@@ -79,7 +79,7 @@ pub(super) const CASE: &[CaseKey] = &[
         |reader, kind, part| reader.merge_case_fields(part, kind),
     )
     .since(1)
-    .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
+    .display_with(|kind| display::list(kind.fields.iter().map(format_field))),
     CaseKey::text(
         "owner",
         "\"queue:main\"",
@@ -107,7 +107,7 @@ pub(super) const CASE: &[CaseKey] = &[
         },
     )
     .since(1)
-    .display_with(|kind| words::optional(kind.campaign.as_ref())),
+    .display_with(|kind| display::optional(kind.campaign.as_ref())),
     CaseKey::number(
         "priority",
         "20",
@@ -126,7 +126,7 @@ pub(super) const CASE: &[CaseKey] = &[
         },
     )
     .since(3)
-    .display_with(|kind| words::list(kind.actions.iter().map(super::case_actions::summary))),
+    .display_with(|kind| display::list(kind.actions.iter().map(super::case_actions::summary))),
 ];
 
 const STEP: &[StepKey] = &[

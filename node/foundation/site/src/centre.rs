@@ -7,7 +7,7 @@ use strowger_model::crm::case::CaseOwner;
 use strowger_model::ids::{AgentId, QueueName, SkillName, TeamName};
 use strowger_model::limits as core_limits;
 use strowger_model::site::{AgentSpec, RelaxStep};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::device::expand_contact;
@@ -16,7 +16,7 @@ use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label, read_name, validate_name,
     value_error,
 };
-use super::{bind, client, recording, tables, treatment, words, workplace};
+use super::{bind, client, recording, tables, treatment, display, desktop};
 use crate::limits;
 
 /// Declared names, and references that are checked once the whole site is read.
@@ -123,7 +123,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         },
     )
     .since(1)
-    .display_with(|queue| words::audio_hash(queue.agent_announcement.as_ref())),
+    .display_with(|queue| display::audio_hash(queue.agent_announcement.as_ref())),
     QueueKey::seconds("sl_s", "20", 1..=3_600, "service level threshold", |queue| &mut queue.sl_ms).since(1),
     QueueKey::number(
         "sl_percent",
@@ -210,7 +210,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         },
     )
     .since(1)
-    .display_with(|queue| words::list(queue.relax.iter().map(format_step))),
+    .display_with(|queue| display::list(queue.relax.iter().map(format_step))),
     QueueKey::seconds(
         "sticky_s",
         "0",
@@ -236,7 +236,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         |queue| bind::flow(&mut queue.survey),
     )
     .since(1),
-    workplace::OUTCOME_RULE,
+    desktop::OUTCOME_RULE,
     QueueKey::texts(
         "required_fields",
         "[\"region\"]",
@@ -247,9 +247,9 @@ pub(super) const QUEUE: &[QueueKey] = &[
         },
     )
     .since(3)
-    .display_with(|queue| words::list(&queue.required_fields)),
-    workplace::SCRIPT,
-    workplace::POP,
+    .display_with(|queue| display::list(&queue.required_fields)),
+    desktop::SCRIPT,
+    desktop::POP,
     client::QUEUE,
 ];
 
@@ -288,7 +288,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         Ok(())
     })
     .since(2)
-    .display_with(|agent| words::optional(agent.name.as_ref())),
+    .display_with(|agent| display::optional(agent.name.as_ref())),
     AgentKey::bound("extension", "\"1001\"", "default extension, used unless the agent signs in at another", |agent| {
         bind::resolved(&mut agent.extension, |reader, text| reader.extension_named(&text.value, &text.location))
     })
@@ -315,7 +315,7 @@ pub(super) const AGENT: &[AgentKey] = &[
         },
     )
     .since(1)
-    .display_with(|agent| words::list(&agent.devices)),
+    .display_with(|agent| display::list(&agent.devices)),
     super::ringing::AGENT_EXTERNAL,
     super::ringing::AGENT_CONFIRM,
     AgentKey::bound("queues", "[\"main\"]", "queues that the agent is a member of", |agent| {
@@ -329,7 +329,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     .since(1)
     .display_with(|agent| {
         let skills = agent.skills.iter();
-        words::list(skills.map(|(skill, level)| format!("{skill}={level}")))
+        display::list(skills.map(|(skill, level)| format!("{skill}={level}")))
     }),
     AgentKey::bound("team", "\"night\"", "the agent's team", |agent| {
         bind::resolved(&mut agent.team, |reader, text| reader.resolve_team(&text))

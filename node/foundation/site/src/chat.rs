@@ -3,12 +3,12 @@
 use rustls::pki_types::ServerName;
 use strowger_dialplan::numbering::strip_separators;
 use strowger_model::conversation::Medium;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{bind, sources, words};
+use super::{bind, sources, display};
 
 pub(super) const CHAT: &[AccountKey] = &[
     AccountKey::bound(
@@ -22,7 +22,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         bind::parsed(&mut spec.chat.title, |text| bounded_text(text, 60))
     })
     .since(2)
-    .display_with(|spec| words::non_empty(&spec.chat.title)),
+    .display_with(|spec| display::non_empty(&spec.chat.title)),
     AccountKey::bound(
         "greeting",
         "\"How can we help?\"",
@@ -30,7 +30,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| bind::parsed(&mut spec.chat.greeting, |text| bounded_text(text, 1_000)),
     )
     .since(2)
-    .display_with(|spec| words::non_empty(&spec.chat.greeting)),
+    .display_with(|spec| display::non_empty(&spec.chat.greeting)),
     AccountKey::bound(
         "proxies",
         "[\"192.0.2.80\"]",
@@ -81,7 +81,7 @@ pub(super) const CHAT: &[AccountKey] = &[
     )
     .since(2)
     .requires("callback_numbers")
-    .display_with(|spec| words::non_empty(&spec.chat.callback_caller_id)),
+    .display_with(|spec| display::non_empty(&spec.chat.callback_caller_id)),
     AccountKey::number(
         "callbacks_per_day",
         "50",

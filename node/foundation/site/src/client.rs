@@ -2,13 +2,13 @@
 
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NumberKey, QueueKey, SiteKey};
 use super::read::{Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
-use super::workplace::parse_pop_url;
-use super::{bind, tables, words};
+use super::desktop::parse_pop_url;
+use super::{bind, tables, display};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;
@@ -53,7 +53,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .since(1)
-    .display_with(|client| words::optional(client.pop.as_ref())),
+    .display_with(|client| display::optional(client.pop.as_ref())),
     ClientKey::flag(
         "own_dnc",
         "true",

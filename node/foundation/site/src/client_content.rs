@@ -2,7 +2,7 @@
 
 use strowger_model::ids::ClientName;
 use strowger_model::site::{PricedUnit, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::read::{Part, SiteReader, value_error};

@@ -4,7 +4,7 @@ use strowger_model::ids::Extension;
 use strowger_model::pbx::blf::BlfToggle;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::{FeatureCodes, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;

@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::Medium;
 use strowger_platform::egress::signing_key;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use super::account::AccountKey;
 use super::bind;

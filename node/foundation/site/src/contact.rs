@@ -5,7 +5,7 @@ use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_model::call::Caller;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::{SharedContact, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::bind;
 use super::keys::{ExtensionKey, SiteKey};

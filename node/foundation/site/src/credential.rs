@@ -3,14 +3,14 @@
 use axum::http::HeaderName;
 use strowger_model::ids::{AccountId, CrmSyncName, LookupName};
 use strowger_model::site::{AccountSpec, CredentialSpec, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::look_up::is_cleartext;
+use super::lookup::is_cleartext;
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::check_url;
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type CredentialKey = SiteKey<CredentialSpec>;
@@ -30,7 +30,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         },
     ).since(2)
     .required()
-    .display_with(|spec| words::list(&spec.applies_to)),
+    .display_with(|spec| display::list(&spec.applies_to)),
     CredentialKey::manual(
         "secret_file",
         "\"shop.secret\"",
@@ -74,7 +74,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         "\"orders.secret\"",
         "file containing only the initial refresh token; omit it for the client credentials grant",
     ).since(2)
-    .display_with(|spec| words::secret(spec.has_refresh_token)),
+    .display_with(|spec| display::secret(spec.has_refresh_token)),
     CredentialKey::bound(
         "ca_file",
         "\"company-ca.pem\"",

@@ -2,7 +2,7 @@
 
 use strowger_model::countries;
 use strowger_model::site::Numbering;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::GlobalKey;

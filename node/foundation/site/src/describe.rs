@@ -16,7 +16,7 @@ use strowger_model::site::{
     RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
 };
 
-use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
+use super::{campaign, hours, kinds, limit, external_crm, range, segmentation, display};
 use crate::warnings;
 
 /// Agents listed by name per queue; the rest are only counted.
@@ -37,11 +37,11 @@ pub fn report(site: &Site) -> SiteReport {
         ("External calls", external_calls(site)),
         ("Clients", site.clients.iter().map(client).collect()),
         ("Customers and records", kinds::describe(site)),
-        ("Customer segments", standing::describe(site)),
+        ("Customer segments", segmentation::describe(site)),
         ("Campaigns", campaign::describe(site)),
         ("Reports", site.reports.iter().map(scheduled_report).collect()),
         ("Webhooks", site.webhooks.iter().map(webhook).collect()),
-        ("External CRMs", site.crms.iter().map(own_crm::describe).collect()),
+        ("External CRMs", site.crms.iter().map(external_crm::describe).collect()),
     ];
     let topics = topics.into_iter().filter(|(_, lines)| !lines.is_empty());
     SiteReport {
@@ -219,7 +219,7 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
         range::collapse(spec.members.iter().map(Extension::as_str)).join(", ")
     } else {
         let confirm = if spec.confirm { "with" } else { "without" };
-        format!("{} ({confirm} answer confirmation)", words::list(spec.ring_order()))
+        format!("{} ({confirm} answer confirmation)", display::list(spec.ring_order()))
     };
     let seconds = spec.ring_ms / 1_000;
     let strategy = match spec.ring {
@@ -321,18 +321,18 @@ fn phones(site: &Site) -> Vec<String> {
         lines.push(format!("TLS only: {names}"));
     }
     let default_network = site.addresses_by_network().into_iter().next().unwrap_or_default();
-    let addresses = words::list(&default_network).replace(',', " or ");
+    let addresses = display::list(&default_network).replace(',', " or ");
     lines.push(format!("SIP server: {addresses}"));
     lines.extend(site.web.iter().map(|web| format!("agent desktop: {}/agent", web.origin())));
     if let Some(public) = &site.public {
         let ports = site.public_ports().map(|(_, port)| port);
         let servers = ports.map(|port| format!("{}:{port}", public.address));
-        let servers = words::list(servers).replace(',', " or ");
+        let servers = display::list(servers).replace(',', " or ");
         lines.push(format!("public SIP server: {servers}"));
     }
     let networks = &site.provisioning.networks;
     if !networks.is_empty() {
-        let networks = words::list(networks).replace(',', ", ");
+        let networks = display::list(networks).replace(',', ", ");
         lines.push(format!("provisioning allowed from {networks}"));
     }
     lines
@@ -370,7 +370,7 @@ fn business_hours((name, spec): (&HoursName, &HoursSpec)) -> String {
 fn external_calls(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     for route in &site.routes {
-        let trunks = words::list(route.trunks.iter().map(words::weighted)).replace(',', ", then ");
+        let trunks = display::list(route.trunks.iter().map(display::weighted)).replace(',', ", then ");
         let stripped = match route.strip {
             0 => String::new(),
             1 => " (strip 1 digit)".to_owned(),
@@ -390,14 +390,14 @@ fn external_calls(site: &Site) -> Vec<String> {
         lines.extend(limit::describe_exceptions(site));
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
-        let numbers = words::list(&site.emergency).replace(',', ", ");
+        let numbers = display::list(&site.emergency).replace(',', ", ");
         let hint = if site.trunks.len() > 1 { "; check their order with `strowger route test`" } else { "" };
         lines.push(format!("emergency calls to {numbers} use any trunk{hint}"));
     }
     for (name, trunk) in &site.trunks {
         let sources = match trunk.registrar() {
             Some(registrar) if trunk.sources.is_empty() => registrar.to_owned(),
-            _ => words::list(&trunk.sources).replace(',', ", "),
+            _ => display::list(&trunk.sources).replace(',', ", "),
         };
         let channels = trunk.channels;
         let transit = if trunk.may_dial_out { "; trunk-to-trunk calls allowed" } else { "" };

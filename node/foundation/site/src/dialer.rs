@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::Medium;
 use strowger_model::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
 use super::phones::zone::Zone;

@@ -10,10 +10,10 @@ use strowger_model::site::{ClientSpec, DesktopSpec, RateSpec, SegmentSpec, Site}
 
 use super::keys::SiteKey;
 use super::{
-    ParsedSite, cases, centre, codes, contact, copy, credential, fax, hours, kinds, kpi, language, limit, look_up,
-    mailbox, network, own_crm, paging, parking, privacy, provisioning, public, quality, range, read, report,
-    ring_group, room, route, saved_report, script, secret, standing, station, stream, tables, training, transcription,
-    web, webhook, words, workplace,
+    ParsedSite, cases, centre, codes, contact, crm_sync, credential, fax, hours, kinds, kpi, language, limit, lookup,
+    mailbox, network, external_crm, paging, parking, privacy, provisioning, public, quality, range, read, report,
+    ring_group, room, route, saved_report, script, secure_dtmf, segmentation, station, stream, tables, training, transcription,
+    web, webhook, display, desktop,
 };
 
 /// Maximum diff length; further lines are only counted.
@@ -79,10 +79,10 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("ring group", &[ring_group::RING_GROUP], |site| &site.ring_groups);
     diff.section("menu", &[script::MENU], |site| &site.menus);
     diff.section("flow", &[script::FLOW], |site| &site.flows);
-    diff.section("lookup", &[look_up::LOOKUP], |site| &site.lookups);
+    diff.section("lookup", &[lookup::LOOKUP], |site| &site.lookups);
     diff.map("prompt language", &before.prompt_sets, &new.prompt_sets, |prompts| {
         let hash = language::content_hash(prompts);
-        vec![("content", words::audio_hash(Some(&hash)))]
+        vec![("content", display::audio_hash(Some(&hash)))]
     });
     diff_desktop(&mut diff);
     diff_crm(&mut diff);
@@ -103,7 +103,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("contact", &[contact::CONTACT], |site| &site.provisioning.contacts);
     let (old_models, new_models) = (&before.provisioning.models, &new.provisioning.models);
     diff.map("phone model", old_models, new_models, |model| {
-        vec![("like", model.like.clone()), ("template", words::audio_hash(Some(&model.template)))]
+        vec![("like", model.like.clone()), ("template", display::audio_hash(Some(&model.template)))]
     });
     if common_agent_order(before, new) != common_agent_order(new, before) {
         diff.lines.push("~ agents: reordered".to_owned());
@@ -114,14 +114,14 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
 
 fn client_fields(spec: &ClientSpec) -> Fields {
     let mut fields = fields(tables::CLIENT, spec);
-    fields.push(("queues", words::list(&spec.queues)));
-    fields.push(("numbers", words::list(&spec.numbers)));
+    fields.push(("queues", display::list(&spec.queues)));
+    fields.push(("numbers", display::list(&spec.numbers)));
     let outcomes = spec.outcomes.iter().map(|name| match spec.outcome_cases.get(name) {
         Some(kind) => format!("{name} (opens {kind})"),
         None => name.clone(),
     });
-    fields.push(("outcomes", words::list(outcomes)));
-    fields.push(("scripts", words::list(&spec.scripts)));
+    fields.push(("outcomes", display::list(outcomes)));
+    fields.push(("scripts", display::list(&spec.scripts)));
     fields
 }
 
@@ -151,8 +151,8 @@ fn diff_desktop(diff: &mut Diff<'_>) {
     let (old, new) = (&diff.before.desktop, &diff.new.desktop);
     diff.set("outcome", |site| &site.desktop.outcomes);
     diff.map("case type for outcome", &old.cases, &new.cases, |kind| vec![("kind", kind.to_string())]);
-    diff.section("script", &[workplace::AGENT_SCRIPT], |site| &site.desktop.agent_scripts);
-    diff.section("secret", &[secret::SECURE_DTMF], |site| &site.desktop.secrets);
+    diff.section("script", &[desktop::AGENT_SCRIPT], |site| &site.desktop.agent_scripts);
+    diff.section("secret", &[secure_dtmf::SECURE_DTMF], |site| &site.desktop.secrets);
     diff.map("city", &old.cities, &new.cities, |city| vec![("name", city.clone())]);
     diff.lines.extend(diff_faq(old, new));
 }
@@ -160,22 +160,22 @@ fn diff_desktop(diff: &mut Diff<'_>) {
 /// Diffs the CRM sections: schema, segmentation, campaigns and data sources.
 fn diff_crm(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
-    let (old_tiers, new_tiers) = (standing::tiers(before), standing::tiers(new));
-    diff.map("tier", &old_tiers, &new_tiers, |tier| fields(&[standing::TIER], tier));
+    let (old_tiers, new_tiers) = (segmentation::tiers(before), segmentation::tiers(new));
+    diff.map("tier", &old_tiers, &new_tiers, |tier| fields(&[segmentation::TIER], tier));
     diff.list("field", &[kinds::FIELD], |site| &site.records.customer_fields, |field| field.name.clone());
     diff.section("record type", &[kinds::KIND], |site| &site.records.kinds);
     diff.section("case type", &[cases::CASE], |site| &site.records.cases);
     diff.section("station", &[station::STATION], |site| &site.records.stations);
-    diff.list("value", &[standing::VALUE], |site| &site.segmentation.values, |value| value.name.clone());
+    diff.list("value", &[segmentation::VALUE], |site| &site.segmentation.values, |value| value.name.clone());
     let name = |segment: &SegmentSpec| segment.name.clone();
-    diff.list("segment", &[standing::SEGMENT], |site| &site.segmentation.segments, name);
+    diff.list("segment", &[segmentation::SEGMENT], |site| &site.segmentation.segments, name);
     // Order matters: a customer's first segment determines the tier and offer.
     if is_reordered(&before.segmentation.segments, &new.segmentation.segments, name) {
         diff.lines.push("~ segments: reordered".to_owned());
     }
     diff.section("campaign", tables::CAMPAIGN, |site| &site.records.campaigns);
-    diff.section("copy", &[copy::CRM_SYNC], |site| &site.syncs);
-    diff.section("crm", &[own_crm::CRM], |site| &site.crms);
+    diff.section("copy", &[crm_sync::CRM_SYNC], |site| &site.syncs);
+    diff.section("crm", &[external_crm::CRM], |site| &site.crms);
 }
 
 /// True if the entries that both lists have are in a different order.
@@ -193,11 +193,11 @@ pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site
         let extensions = phone.extensions.iter();
         let remaining = extensions.filter(|extension| new.extensions.contains_key(extension));
         let remaining: Vec<&Extension> = remaining.collect();
-        let (mac, before) = (phone.mac, words::list(&phone.extensions));
+        let (mac, before) = (phone.mac, display::list(&phone.extensions));
         match remaining.len() {
             0 => Some(format!("- phone {mac}")),
             count if count == phone.extensions.len() => None,
-            _ => Some(format!("~ phone {mac}: extensions {before} → {}", words::list(remaining))),
+            _ => Some(format!("~ phone {mac}: extensions {before} → {}", display::list(remaining))),
         }
     };
     let phones = phones.filter(|phone| phone.tenant == new.tenant);

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_TTS_PREFIX, SiteEdit, is_sentence};
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use toml_edit::{DocumentMut, Table};
 
 use self::schema::{Key, Section};

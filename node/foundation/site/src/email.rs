@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::{Medium, MessageContent};
 use strowger_model::site::EmailSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::mail_server::{Endpoint, can_send_password, is_address, is_server_url};
 use strowger_platform::toml_reader::Located;
 
@@ -10,7 +10,7 @@ use super::account::AccountKey;
 use super::credential::single_line;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
-use super::{bind, words};
+use super::{bind, display};
 
 /// Kept small, because the signature is stored with every message.
 const SIGNATURE_BYTES: usize = 4 << 10;
@@ -46,7 +46,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         |spec| bind::parsed(&mut spec.email.signature, parse_signature),
     )
     .since(3)
-    .display_with(|spec| words::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
+    .display_with(|spec| display::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
     AccountKey::bound(
         "imap",
         "\"imaps://mail.example\"",
@@ -72,7 +72,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
     )
     .since(2)
-    .display_with(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| display::secret(spec.has_secret)),
     AccountKey::bound(
         "smtp_user",
         "\"anna@example.com\"",
@@ -86,7 +86,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
         "file containing only the SMTP password; by default, SMTP uses `password_file` or the credential",
     )
     .since(3)
-    .display_with(|spec| words::secret(spec.email.has_smtp_password)),
+    .display_with(|spec| display::secret(spec.email.has_smtp_password)),
     AccountKey::bound(
         "unsubscribe_url",
         "\"https://pbx.example\"",

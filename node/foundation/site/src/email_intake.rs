@@ -3,13 +3,13 @@
 use jiff::civil::Date;
 use strowger_model::limits::{LABEL_BYTES, PRIORITY_MAX};
 use strowger_model::site::EmailRule;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::keys::{SiteKey, non_default_values};
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 type RuleKey = SiteKey<EmailRule>;
 
@@ -32,7 +32,7 @@ pub(super) const START_DATE: AccountKey = AccountKey::custom(
 )
 .since(3)
 .requires("imap")
-.display_with(|spec| words::optional(spec.email.start_date.as_ref()));
+.display_with(|spec| display::optional(spec.email.start_date.as_ref()));
 
 pub(super) const IMPORT_HISTORY: AccountKey = AccountKey::flag(
     "import_history",
@@ -55,7 +55,7 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
 .since(3)
 .requires("imap")
 .display_with(|spec| {
-    words::list(spec.email.rules.iter().map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))))
+    display::list(spec.email.rules.iter().map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))))
 });
 
 /// An entry of `rules`.
@@ -65,19 +65,19 @@ pub(super) const RULE: &[RuleKey] = &[
         Ok(())
     })
     .since(3)
-    .display_with(|rule| words::list(&rule.to)),
+    .display_with(|rule| display::list(&rule.to)),
     RuleKey::custom("from", "[\"*@partner.example\"]", "sender addresses; `*` matches any text", |_, rule, part| {
         rule.from = read_patterns(part, "from", parse_address_pattern)?;
         Ok(())
     })
     .since(3)
-    .display_with(|rule| words::list(&rule.from)),
+    .display_with(|rule| display::list(&rule.from)),
     RuleKey::custom("subject", "[\"invoice\"]", "substrings of the subject", |_, rule, part| {
         rule.subject = read_patterns(part, "subject", |text| Ok(text.value.clone()))?;
         Ok(())
     })
     .since(3)
-    .display_with(|rule| words::list(&rule.subject)),
+    .display_with(|rule| display::list(&rule.subject)),
     RuleKey::custom(
         "header",
         "[\"Importance: high\"]",
@@ -88,7 +88,7 @@ pub(super) const RULE: &[RuleKey] = &[
         },
     )
     .since(3)
-    .display_with(|rule| words::list(rule.headers.iter().map(|(name, text)| format!("{name}:{text}")))),
+    .display_with(|rule| display::list(rule.headers.iter().map(|(name, text)| format!("{name}:{text}")))),
     RuleKey::bound("queue", "\"main\"", "queue for the new conversation; must belong to the account's client", |rule| {
         bind::queue(&mut rule.queue)
     })
@@ -106,7 +106,7 @@ pub(super) const RULE: &[RuleKey] = &[
         Ok(())
     })
     .since(3)
-    .display_with(|rule| words::optional(rule.spam)),
+    .display_with(|rule| display::optional(rule.spam)),
 ];
 
 /// Reads one pattern or a list of them, in lower case.

@@ -4,12 +4,12 @@
 use strowger_dialplan::numbering;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, GlobalKey};
 use super::read::{invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 const DIGITS_MAX: usize = 8;
 
@@ -107,7 +107,7 @@ pub(super) const EMERGENCY: GlobalKey = GlobalKey::texts(
     },
 )
 .since(1)
-.display_with(|site| words::list(&site.emergency));
+.display_with(|site| display::list(&site.emergency));
 
 /// Emergency numbers that are answered internally.
 pub(super) const LOCAL_EMERGENCY: GlobalKey = GlobalKey::texts(
@@ -118,7 +118,7 @@ pub(super) const LOCAL_EMERGENCY: GlobalKey = GlobalKey::texts(
     |_, site, texts| {
         for text in texts.into_iter().map(without_separators) {
             if !site.emergency.contains(&text.value) {
-                let numbers = words::list(&site.emergency).replace(',', ", ");
+                let numbers = display::list(&site.emergency).replace(',', ", ");
                 let next = format!("use one of these, without a prefix: {numbers}");
                 return Err(invalid_value(&text, "a configured emergency number", &next));
             }
@@ -128,7 +128,7 @@ pub(super) const LOCAL_EMERGENCY: GlobalKey = GlobalKey::texts(
     },
 )
 .since(1)
-.display_with(|site| words::list(&site.local_emergency));
+.display_with(|site| display::list(&site.local_emergency));
 
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
     "emergency_caller_id",

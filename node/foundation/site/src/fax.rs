@@ -1,7 +1,7 @@
 //! Fax lines in a site file.
 
 use strowger_model::site::FaxSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::bind;
 use super::keys::SiteKey;

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::ids::HoursName;
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::{Script, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use super::bind;
 use super::keys::{SiteKey, read_into};
 use super::read::{Part, SiteReader, invalid_value};
-use crate::walk::{BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, parse_bot_result, is_dtmf_sequence, simulate};
+use crate::simulation::{BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, parse_bot_result, is_dtmf_sequence, simulate};
 
 type TestKey = SiteKey<FlowTest>;
 

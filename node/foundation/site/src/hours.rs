@@ -7,13 +7,13 @@ use jiff::tz::TimeZone;
 use strowger_model::ids::HoursName;
 use strowger_model::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
 use strowger_model::site::AfterHoursAction;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, NumberKey, read_into};
 use super::night_mode::{self, NightModeKeys};
 use super::read::{Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
@@ -77,7 +77,7 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
         AfterHoursAction::To(to) => to.to_string(),
         AfterHoursAction::Announce(language) => format!("announcement {}", language.code()),
     });
-    words::optional(closed)
+    display::optional(closed)
 });
 
 impl SiteReader<'_> {
@@ -196,7 +196,7 @@ pub fn format_spans(spans: &[Span]) -> String {
 
 /// Formats a schedule's holidays for diffs.
 pub(super) fn format_holidays(spec: &HoursSpec) -> String {
-    words::list(spec.holidays.iter().map(|(day, spans)| {
+    display::list(spec.holidays.iter().map(|(day, spans)| {
         let date = format!("{:04}-{:02}-{:02}", day.year, day.month, day.day);
         format!("{date} {}", format_spans(spans))
     }))

@@ -9,7 +9,7 @@ use strowger_model::ids::HoursName;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_model::site::{AfterHoursAction, Site, Target};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 const HEAD: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\
     [tenant]\nname = \"demo\"\ndomain = \"demo.invalid\"\ntimezone = \"Europe/Berlin\"\n\

@@ -15,12 +15,12 @@ use strowger_formats::table::{Error, Row, Table};
 use strowger_model::ids::{Extension, MailboxName};
 use strowger_model::pbx::follow_me::FollowMeChange;
 use strowger_model::site::{ExtensionSpec, MailboxSpec, Site, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::read::{self, SiteReader};
 use super::sheet::{InvalidSheet, Sheet};
-use super::{describe, range, slips, users};
+use super::{describe, range, typos, users};
 use crate::limits;
 
 /// Imported extensions, with their settings and voicemail boxes.
@@ -117,7 +117,7 @@ impl Import {
     fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
         read::check_name(&user.extension).map_err(|reason| Error::new(reason, "use letters, digits and . - _ + * #"))?;
         let name = Located { value: user.extension.clone(), location: String::new() };
-        slips::check_typo(&name).map_err(|error| Error::new(error.what, error.next))?;
+        typos::check_typo(&name).map_err(|error| Error::new(error.what, error.next))?;
         Err(match self.site.extensions.get(extension) {
             _ if self.is_in_file(extension) => {
                 Error::new(format!("duplicate extension {extension}"), "remove one of the lines")

@@ -15,14 +15,14 @@ use strowger_model::site::{
     ReceiptIds, RecordRule, RelaxStep, ReportInterval, ReportChart, ReportSchedule, ReportFormat, ReportSubject, RingOrder,
     RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy, TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
-use strowger_model::statistics::tally::Formula;
+use strowger_model::statistics::counters::Formula;
 use strowger_model::targets::metric::Metric;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::bind::Binding;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::words;
+use super::display;
 
 /// One key of a section that describes an `S`.
 pub(super) struct SiteKey<S: 'static> {
@@ -386,8 +386,8 @@ impl<S: Clone> SiteKey<S> {
                 None => "none".to_owned(),
             }),
             Value::Flag(field) => Some(field(spec).to_string()),
-            Value::Enum(field) => Some(words::optional(field(spec).get())),
-            Value::Audio(field) => Some(words::audio_hash(field(spec).as_ref())),
+            Value::Enum(field) => Some(display::optional(field(spec).get())),
+            Value::Audio(field) => Some(display::audio_hash(field(spec).as_ref())),
             Value::Bound(field) => Some(field(spec).display_value),
             Value::Manual | Value::Text(_) | Value::Texts(_) | Value::Custom(_) => None,
         }
@@ -403,7 +403,7 @@ impl<S: Clone> SiteKey<S> {
             Value::Enum(field) => {
                 let all = field(&mut spec.clone()).all().into_iter();
                 let all: Vec<String> = all.map(|choice| format!("`{choice}`")).collect();
-                return words::join_or(&all);
+                return display::join_or(&all);
             }
             Value::Manual
             | Value::Flag(_)
@@ -609,6 +609,6 @@ pub(super) fn one_of<T: Copy>(
     let matched = all.iter().find(|variant| as_str(**variant) == text.value);
     matched.copied().ok_or_else(|| {
         let names: Vec<String> = all.iter().map(|variant| format!("\"{}\"", as_str(*variant))).collect();
-        invalid_value(text, expected, &format!("use {}", words::join_or(&names)))
+        invalid_value(text, expected, &format!("use {}", display::join_or(&names)))
     })
 }

@@ -6,7 +6,7 @@ use strowger_model::crm::record::{self, built_in_kinds};
 use strowger_model::crm::{FieldSpec, FieldType, KindSpec, customer};
 use strowger_model::ids::KindName;
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, non_default_values};
@@ -14,7 +14,7 @@ use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, too_many,
     value_error,
 };
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type FieldKey = SiteKey<FieldSpec>;
@@ -74,7 +74,7 @@ pub(super) const FIELD: &[FieldKey] = &[
         Ok(())
     })
     .since(1)
-    .display_with(|field| words::list(choices_of(&field.field_type))),
+    .display_with(|field| display::list(choices_of(&field.field_type))),
     FieldKey::flag("key", "true", "whether this is a key field, which agents are prompted to fill in", |field| {
         &mut field.key
     })
@@ -130,7 +130,7 @@ pub(super) const KIND: &[KindKey] = &[
         },
     )
     .since(1)
-    .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
+    .display_with(|kind| display::list(kind.fields.iter().map(format_field))),
 ];
 
 pub(super) fn parse_title(text: Located<String>) -> Result<String, OperatorError> {

@@ -5,7 +5,7 @@ use strowger_model::site::{Script, Target};
 use strowger_model::targets::canary::CanarySpec;
 use strowger_model::targets::metric::{Driver, Metric};
 use strowger_model::targets::{TargetSpec, percent_text};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, one_of};
@@ -13,7 +13,7 @@ use super::read::{
     Part, SiteReader, check_limit, check_reference, parse_email_address, insert_unique, invalid_value, read_name, too_many,
     value_error,
 };
-use super::{bind, words};
+use super::{bind, display};
 
 /// Maximum length of an owner or process step, which appear in alarms and table cells.
 const LABEL_CHARS: usize = 60;
@@ -55,7 +55,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(&spec.email)),
+    .display_with(|spec| display::list(&spec.email)),
     TargetKey::bound("queues", "[\"main\"]", "queues that are measured together; all by default", |spec| {
         bind::queues(&mut spec.goal.queues)
     })
@@ -74,7 +74,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         Ok(())
     })
     .since(2)
-    .display_with(|spec| words::list(&spec.process)),
+    .display_with(|spec| display::list(&spec.process)),
     TargetKey::texts(
         "drivers",
         "[\"offered\", \"aht\"]",
@@ -85,7 +85,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(spec.drivers.iter().map(|driver| driver.as_str()))),
+    .display_with(|spec| display::list(spec.drivers.iter().map(|driver| driver.as_str()))),
 ];
 
 pub(super) const CANARY: &[CanaryKey] = &[
@@ -119,7 +119,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
     )
     .since(2)
     .required()
-    .display_with(|spec| words::list(&spec.targets)),
+    .display_with(|spec| display::list(&spec.targets)),
 ];
 
 impl SiteReader<'_> {

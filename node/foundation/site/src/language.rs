@@ -14,7 +14,7 @@ use strowger_model::ids::BlobId;
 use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
 use strowger_model::ivr::speech::Language;
 use strowger_model::ivr::value::ValueKind;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NameKey, check};
@@ -101,7 +101,7 @@ impl SiteReader<'_> {
             rules: self.read_language_file(&dir, "rules")?,
             words: self.read_language_file(&dir, "words")?,
             examples: self.read_language_file(&dir, "said")?,
-            voice: part.text("voice")?.map(super::say::parse_voice_name).transpose()?,
+            voice: part.text("voice")?.map(super::tts::parse_voice_name).transpose()?,
             path: Some(dir.value),
         };
         PromptSet::parse(&source.files()).map_err(|error| source.error(&error))?;
@@ -246,7 +246,7 @@ mod tests {
 
     use super::super::{ParsedSite, read, tests::wav};
     use strowger_audio::speech::system_prompts::render_site_text;
-    use strowger_platform::fault::OperatorError;
+    use strowger_platform::operator_error::OperatorError;
 
     const SITE: &str = r#"[cluster]
 service_addresses = ["192.0.2.1"]

@@ -20,7 +20,7 @@ mod client_content;
 mod codes;
 mod connector;
 mod contact;
-mod copy;
+mod crm_sync;
 mod credential;
 mod crm;
 pub mod describe;
@@ -38,7 +38,7 @@ mod foreign;
 mod holiday;
 pub mod hours;
 pub mod import;
-pub mod kept;
+pub mod stored_files;
 mod keys;
 mod kinds;
 mod kpi;
@@ -46,13 +46,13 @@ mod language;
 pub mod lead_zones;
 pub mod limit;
 pub mod limits;
-mod look_up;
+mod lookup;
 mod mailbox;
-pub mod mistakes;
+pub mod errors;
 mod naming;
 mod network;
 mod night_mode;
-mod own_crm;
+mod external_crm;
 mod paging;
 mod parking;
 pub mod phones;
@@ -75,18 +75,18 @@ mod route;
 #[cfg(test)]
 mod route_tests;
 mod saved_report;
-mod say;
+mod tts;
 pub mod screen_pop_url;
 mod script;
 pub mod script_versions;
-mod secret;
+mod secure_dtmf;
 mod secure;
 pub mod sheet;
-mod slips;
+mod typos;
 mod sms;
-pub mod sound;
+pub mod audio;
 pub mod sources;
-mod standing;
+mod segmentation;
 mod station;
 mod stream;
 mod tables;
@@ -96,25 +96,25 @@ mod transcription;
 mod treatment;
 mod trunk;
 pub mod users;
-pub mod walk;
+pub mod simulation;
 pub mod warnings;
 mod web;
 mod webhook;
-mod whole;
-mod words;
-mod workplace;
+mod global;
+mod display;
+mod desktop;
 pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_audio::speech::tts::of_site::{StubSynthesizer, Synthesizer};
+use strowger_audio::speech::tts::site::{StubSynthesizer, Synthesizer};
 use strowger_model::ids::{BlobId, Extension, LookupName, TrunkName, WebhookName};
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
 
 pub use self::keys::NewestKey;
-use self::mistakes::SiteErrors;
+use self::errors::SiteErrors;
 
 use crate::naming::value_error;
 
@@ -192,7 +192,7 @@ pub fn read_with_tts(
     let root = Section::new(&source, "the site file", Some(parsed.get_ref()), 0);
     let mut site = read::read_site(root, attachments, imported, synthesizer)?;
     site.text = text.to_owned();
-    kept::store_attachments(&mut site, attachments);
+    stored_files::store_attachments(&mut site, attachments);
     Ok(site)
 }
 
@@ -203,6 +203,6 @@ mod hours_tests;
 #[cfg(test)]
 mod keys_tests;
 #[cfg(test)]
-mod outside_tests;
+mod external_target_tests;
 #[cfg(test)]
 mod tests;

@@ -11,12 +11,12 @@ use strowger_model::pbx::dial_plan::outbound_route;
 use strowger_model::security::usage::NANP_ISLANDS;
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey};
 use super::read::{Part, SiteReader, duplicate, invalid_value};
-use super::{bind, describe, premium, range, words};
+use super::{bind, describe, premium, range, display};
 
 const COUNT_MAX: u64 = 1_000_000_000;
 const PREFIX_DIGITS_MAX: usize = 20;
@@ -158,7 +158,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         Ok(())
     })
     .since(1)
-    .display_with(|site| words::non_empty(&site.tariff.currency)),
+    .display_with(|site| display::non_empty(&site.tariff.currency)),
     GlobalKey::texts(
         "countries",
         "[\"HK\", \"853\"]",
@@ -466,7 +466,7 @@ fn allowed_country(rule: &NumberRule) -> Option<&'static str> {
 
 /// Formats the countries that these rules allow, for diffs.
 fn format_countries(rules: &[NumberRule]) -> String {
-    words::list(rules.iter().filter_map(allowed_country))
+    display::list(rules.iter().filter_map(allowed_country))
 }
 
 /// Formats the allowed or barred prefixes other than whole countries, for diffs.
@@ -478,7 +478,7 @@ fn format_prefixes(rules: &[NumberRule], is_allowed: bool) -> String {
         let is_country = allowed_country(rule).is_some() || is_allowed && is_island(rule);
         rule.is_allowed == is_allowed && !is_country
     });
-    words::list(matching.map(|rule| &rule.prefix))
+    display::list(matching.map(|rule| &rule.prefix))
 }
 
 /// Adds the settings derived from the site's country and time zone.

@@ -3,12 +3,12 @@
 use strowger_model::ids::Extension;
 use strowger_model::site::{Callback, MailboxOwner, MailboxSpec};
 use strowger_model::voicemail::pin::PIN_LENGTH;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, read_into};
 use super::read::{Part, SiteReader, duplicate, parse_email_address, expand_names, invalid_value, value_error};
-use super::{bind, range, words};
+use super::{bind, range, display};
 use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
@@ -27,7 +27,7 @@ pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
     },
 )
 .since(3)
-.display_with(|site| words::optional(site.mailboxes.operator.as_ref()));
+.display_with(|site| display::optional(site.mailboxes.operator.as_ref()));
 
 pub(super) const DAYS: GlobalKey = GlobalKey::number(
     "mailbox_days",
@@ -76,7 +76,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         },
     )
     .since(1)
-    .display_with(|mailbox| words::optional(mailbox.pin.as_ref())),
+    .display_with(|mailbox| display::optional(mailbox.pin.as_ref())),
     MailboxKey::text("language", "\"en\"", super::language::DESCRIPTION, |reader, mailbox, text| {
         mailbox.language = reader.prompt_language(&text)?;
         Ok(())
@@ -120,7 +120,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         },
     )
     .since(3)
-    .display_with(|mailbox| words::list(&mailbox.members)),
+    .display_with(|mailbox| display::list(&mailbox.members)),
 ];
 
 /// The names of the mailboxes in a section, which other sections may refer to before it is read.

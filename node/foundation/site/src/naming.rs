@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::mail_server;
 use strowger_platform::toml_reader::{Located, nearest};
 
 use super::read::Part;
-use super::{range, slips};
+use super::{range, typos};
 use crate::limits;
 
 pub(super) fn expand_names(text: &Located<String>) -> Result<Vec<String>, OperatorError> {
-    slips::check_typo(text)?;
+    typos::check_typo(text)?;
     range::expand(&text.value).map_err(|reason| {
         let what = format!("invalid range \"{}\": {reason}", text.value);
         let next = "use first-last, such as 1001-1020 or b000-b099";
@@ -128,7 +128,7 @@ pub(super) fn check_reference<'k>(
     if known.clone().any(|candidate| candidate == name) {
         return Ok(());
     }
-    let suggestion = slips::suggest_number(name);
+    let suggestion = typos::suggest_number(name);
     let suggestion = known.clone().find(|candidate| Some(*candidate) == suggestion.as_deref());
     let next = match suggestion.or_else(|| nearest(name, known.clone())) {
         Some(suggested) => format!("did you mean `{suggested}`?"),

@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 
 use strowger_model::site::{NetworkSpec, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, TrunkKey};
 use super::read::{Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error};
-use super::{sources, words};
+use super::{sources, display};
 
 type NetworkKey = SiteKey<NetworkSpec>;
 
@@ -32,7 +32,7 @@ pub(super) const NETWORK: &[NetworkKey] = &[
     )
     .since(3)
     .required()
-    .display_with(|network| words::list(&network.addresses)),
+    .display_with(|network| display::list(&network.addresses)),
     NetworkKey::texts(
         "peers",
         "[\"10.9.0.0/16\"]",
@@ -50,7 +50,7 @@ pub(super) const NETWORK: &[NetworkKey] = &[
         },
     )
     .since(3)
-    .display_with(|network| words::list(&network.peers)),
+    .display_with(|network| display::list(&network.peers)),
 ];
 
 pub(super) const TRUNK_NETWORK: TrunkKey = TrunkKey::text(

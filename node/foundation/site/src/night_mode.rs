@@ -2,12 +2,12 @@
 
 use strowger_model::ids::{Extension, HoursName};
 use strowger_model::pbx::dial_plan::FeatureCode;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, one_of};
 use super::read::{Part, SiteReader, value_error};
-use super::{bind, codes, paging, range, words};
+use super::{bind, codes, paging, range, display};
 
 pub(super) const CODE: HoursKey = HoursKey::bound(
     "night_code",
@@ -17,13 +17,13 @@ pub(super) const CODE: HoursKey = HoursKey::bound(
 )
 .since(3)
 .requires("night_extensions")
-.display_with(|hours| words::non_empty(&hours.night.code));
+.display_with(|hours| display::non_empty(&hours.night.code));
 
 pub(super) const EXTENSIONS: HoursKey =
     HoursKey::manual("night_extensions", "[\"1001\"]", "extensions or ranges that may toggle night mode")
         .since(3)
         .requires("night_code")
-        .display_with(|hours| words::list(range::collapse(hours.night.extensions.iter().map(Extension::as_str))));
+        .display_with(|hours| display::list(range::collapse(hours.night.extensions.iter().map(Extension::as_str))));
 
 pub(super) const UNTIL: HoursKey = HoursKey::text(
     "night_until",

@@ -6,12 +6,12 @@ use strowger_model::ids::Extension;
 use strowger_model::limits::PAGE_MEMBERS;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::PageSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, SiteKey};
 use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error};
-use super::{emergency, words};
+use super::{emergency, display};
 
 type PageKey = SiteKey<PageSpec>;
 
@@ -23,7 +23,7 @@ pub(super) const PAGE: &[PageKey] = &[
     })
     .since(2)
     .required()
-    .display_with(|page| words::list(&page.members)),
+    .display_with(|page| display::list(&page.members)),
     PageKey::texts(
         "callers",
         "[\"1001\"]",
@@ -34,7 +34,7 @@ pub(super) const PAGE: &[PageKey] = &[
         },
     )
     .since(2)
-    .display_with(|page| words::list(&page.callers)),
+    .display_with(|page| display::list(&page.callers)),
 ];
 
 pub(super) const INTERCOM: ExtensionKey = ExtensionKey::custom(

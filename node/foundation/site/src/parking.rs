@@ -1,11 +1,11 @@
 //! The `[[park]]` section: call parking slots.
 
 use strowger_model::ids::Extension;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::ParkKey;
 use super::read::{Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name};
-use super::{emergency, words};
+use super::{emergency, display};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
@@ -32,7 +32,7 @@ pub(super) const PARK: &[ParkKey] = &[
         },
     )
     .since(3)
-    .display_with(|park| words::optional(park.lot.as_ref())),
+    .display_with(|park| display::optional(park.lot.as_ref())),
     ParkKey::flag(
         "announce_call",
         "true",

@@ -2,13 +2,13 @@
 
 use strowger_model::conversation::Medium;
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey};
 use super::limit::{format_amount, parse_money};
 use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;
@@ -33,7 +33,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         },
     )
     .since(2)
-    .display_with(|site| words::list(&site.issuer)),
+    .display_with(|site| display::list(&site.issuer)),
     GlobalKey::texts(
         "statement_footer",
         "[\"Payable within 30 days.\"]",
@@ -44,7 +44,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         },
     )
     .since(2)
-    .display_with(|site| words::list(&site.statement_footer)),
+    .display_with(|site| display::list(&site.statement_footer)),
 ];
 
 fn statement_lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
@@ -70,7 +70,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .since(2)
-    .display_with(|client| words::list(&client.address)),
+    .display_with(|client| display::list(&client.address)),
     ClientKey::seconds(
         "sl_s",
         "20",
@@ -98,7 +98,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         },
     )
     .since(1)
-    .display_with(|client| words::list(client.prices.iter().map(format_price))),
+    .display_with(|client| display::list(client.prices.iter().map(format_price))),
     ClientKey::bound(
         "agent_minute",
         "\"0.40\"",
@@ -107,7 +107,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         |client| bind::parsed(&mut client.agent_minute, |text| parse_money(&text)),
     )
     .since(1)
-    .display_with(|client| words::optional(client.agent_minute.map(format_amount))),
+    .display_with(|client| display::optional(client.agent_minute.map(format_amount))),
 ];
 
 pub(super) const PRICE: &[PriceKey] = &[

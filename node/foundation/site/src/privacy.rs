@@ -1,7 +1,7 @@
 //! The `[privacy]` section: number masking per role.
 
 use strowger_model::site::Privacy;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader};

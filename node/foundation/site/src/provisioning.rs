@@ -3,13 +3,13 @@
 use strowger_model::ids::BlobId;
 use strowger_model::limits::PHONE_BLF_KEYS;
 use strowger_model::site::{PhoneModel, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NameKey, ProvisioningKey, read_into};
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::sources::parse_network;
-use super::words;
+use super::display;
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
 use crate::phones::{Settings, blf_target, feature_keys, template};
@@ -32,7 +32,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         },
     )
     .since(1)
-    .display_with(|phones| words::list(&phones.networks)),
+    .display_with(|phones| display::list(&phones.networks)),
     ProvisioningKey::texts(
         "lamps",
         "[\"extension:1001\", \"queue:main\"]",
@@ -49,7 +49,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         },
     )
     .since(1)
-    .display_with(|phones| words::list(phones.blf_keys.iter().map(ToString::to_string))),
+    .display_with(|phones| display::list(phones.blf_keys.iter().map(ToString::to_string))),
     ProvisioningKey::flag(
         "phonebook",
         "true",

@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::PublicKey;
 use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
 use super::sources::parse_network;
-use super::whole::unusable_reason;
-use super::{bind, words};
+use super::global::unusable_reason;
+use super::{bind, display};
 
 pub(super) const PUBLIC: &[PublicKey] = &[
     PublicKey::bound(
@@ -40,7 +40,7 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         },
     )
     .since(1)
-    .display_with(|public| words::list(&public.local_networks).replace(',', ", ")),
+    .display_with(|public| display::list(&public.local_networks).replace(',', ", ")),
 ];
 
 fn parse_public_address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAddr, OperatorError> {
@@ -103,7 +103,7 @@ mod tests {
         assert_eq!((&defaulted, defaulted.local_networks.len()), (&expected, 8));
         let custom = site("[public]\naddress = \"203.0.113.5\"\ninside = [\"10.1.0.0/16\"]\n");
         let custom = custom.expect("valid").site;
-        let networks = custom.public.as_ref().map(|custom| words::list(&custom.local_networks));
+        let networks = custom.public.as_ref().map(|custom| display::list(&custom.local_networks));
         assert_eq!(networks.as_deref(), Some("10.1.0.0/16"));
         let none = site("").expect("valid").site;
         assert_eq!(none.public, None);

@@ -8,13 +8,13 @@ use strowger_model::ids::{AgentId, TeamName};
 use strowger_model::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
 use strowger_model::quality::review::VOICE;
 use strowger_model::quality::scorecard::{Criterion, SamplingRule, Scorecard};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, non_default_values, one_of};
 use super::naming::{check_reference, duplicate, value_error};
 use super::read::{Part, SiteReader, check_limit, insert_unique, read_name};
-use super::{bind, words};
+use super::{bind, display};
 
 type ScorecardKey = SiteKey<Scorecard>;
 type CriterionKey = SiteKey<Criterion>;
@@ -48,7 +48,7 @@ pub(super) const SCORECARD: &[ScorecardKey] = &[
     .since(2)
     .required()
     .display_with(|scorecard| {
-        words::list(
+        display::list(
             scorecard.criteria.iter().map(|criterion| format!("{} ({})", criterion.name, non_default_values(CRITERION, criterion).join(", "))),
         )
     }),
@@ -100,14 +100,14 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         Ok(())
     })
     .since(2)
-    .display_with(|rule| words::list(&rule.agents)),
+    .display_with(|rule| display::list(&rule.agents)),
     RuleKey::texts("teams", "[\"night\"]", "only these teams", |reader, rule, texts| {
         let used = reader.parsed.site.agents.values().filter_map(|agent| agent.team.as_ref());
         rule.teams = resolve_names("team", texts, used.chain(&reader.refs.teams).map(TeamName::as_str))?;
         Ok(())
     })
     .since(2)
-    .display_with(|rule| words::list(&rule.teams)),
+    .display_with(|rule| display::list(&rule.teams)),
     RuleKey::texts(
         "channels",
         "[\"voice\", \"chat\"]",
@@ -121,13 +121,13 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         },
     )
     .since(2)
-    .display_with(|rule| words::list(&rule.channels)),
+    .display_with(|rule| display::list(&rule.channels)),
     RuleKey::text("direction", "\"in\"", "only inbound (`in`) or outbound (`out`) contacts", |_, rule, text| {
         rule.direction = Some(one_of(&text, "a direction", &[Direction::In, Direction::Out], Direction::as_str)?);
         Ok(())
     })
     .since(2)
-    .display_with(|rule| words::optional(rule.direction.map(Direction::as_str))),
+    .display_with(|rule| display::optional(rule.direction.map(Direction::as_str))),
     RuleKey::texts("outcomes", "[\"complaint\"]", "only these outcomes or outcome groups", |reader, rule, texts| {
         let names = reader.parsed.site.all_outcomes().map(String::as_str);
         let groups = names.clone().filter_map(|name| name.split_once('/').map(|(group, _)| group));
@@ -135,7 +135,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         Ok(())
     })
     .since(2)
-    .display_with(|rule| words::list(&rule.outcomes)),
+    .display_with(|rule| display::list(&rule.outcomes)),
     RuleKey::seconds("min_duration_s", "30", 0..=86_400, "minimum talk or handle time", |rule| {
         &mut rule.min_duration_ms
     })

@@ -3,27 +3,27 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use strowger_audio::speech::tts::of_site::Synthesizer;
+use strowger_audio::speech::tts::site::Synthesizer;
 use strowger_formats::table::pbx::User;
 use strowger_model::ids::{BlobId, Extension, SpeechId, TenantId};
 use strowger_model::ivr::value::ValueKind;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{AfterHoursAction, ExtensionSpec, NumberSpec, Script, Site, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, Section};
 
 use super::centre::NameRefs;
 use super::device::expand_contact;
 use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, read_into};
-use super::mistakes::{ErrorCollector, SiteErrors};
+use super::errors::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
     bounded_line, check_limit, check_name, check_reference, duplicate, parse_email_address, expand_names, insert_unique,
     invalid_value, normalize_number, parse_value, read_label, read_name, too_many, validate_name, value_error,
 };
-use super::whole::{MONITORING, parse_digest_algorithms, parse_domain, parse_service_addresses};
+use super::global::{MONITORING, parse_digest_algorithms, parse_domain, parse_service_addresses};
 use super::{
-    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording, say, script, secure,
-    slips, tables, users, words, workplace,
+    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording, tts, script, secure,
+    typos, tables, users, display, desktop,
 };
 use crate::limits;
 
@@ -50,7 +50,7 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
         |site| site,
     )
     .since(1),
-    super::whole::ROUTED_NETWORKS,
+    super::global::ROUTED_NETWORKS,
     GlobalKey::custom(
         "preferred_zones",
         "{\"192.0.2.10\" = \"north\"}",
@@ -60,7 +60,7 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
     .since(3)
     .display_with(|site| {
         let zones = site.preferred_zones.iter();
-        words::list(zones.map(|(address, zone)| format!("{address}={zone}")))
+        display::list(zones.map(|(address, zone)| format!("{address}={zone}")))
     }),
     GlobalKey::seconds(
         "failback_s",
@@ -91,7 +91,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|site| words::list(site.digest.iter().map(|algorithm| algorithm.as_str()))),
+    .display_with(|site| display::list(site.digest.iter().map(|algorithm| algorithm.as_str()))),
     GlobalKey::bound(
         "timezone",
         "\"Asia/Shanghai\"",
@@ -131,7 +131,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "whether an unanswered blind transfer first recalls the transferor, or goes to the target's voicemail",
         |site| &mut site.failed_transfer,
     ).since(3),
-    say::VOICE,
+    tts::VOICE,
     GlobalKey::audio(
         "music",
         "\"hold.wav\"",
@@ -179,7 +179,7 @@ super::paging::INTERCOM,
             Ok(())
         },
     ).since(1)
-    .display_with(|extension| words::optional(extension.contact.as_ref())),
+    .display_with(|extension| display::optional(extension.contact.as_ref())),
     ExtensionKey::number(
         "qualify_s",
         "30",
@@ -265,7 +265,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
         },
     )
     .since(1)
-    .display_with(|number| words::audio_hash(number.greeting.as_ref())),
+    .display_with(|number| display::audio_hash(number.greeting.as_ref())),
     NumberKey::text(
         "hours",
         "\"office\"",
@@ -277,7 +277,7 @@ pub(super) const NUMBER: &[NumberKey] = &[
         },
     )
     .since(1)
-    .display_with(|number| words::optional(number.hours.as_ref().map(|(hours, _)| hours))),
+    .display_with(|number| display::optional(number.hours.as_ref().map(|(hours, _)| hours))),
     hours::LANGUAGE,
     hours::CLOSED,
     super::ringing::NUMBER_ALERT_INFO,
@@ -558,7 +558,7 @@ impl<'a> SiteReader<'a> {
     /// Adds the settings derived from the whole site.
     fn finish(self) -> (ParsedSite, ErrorCollector) {
         let mut parsed = self.parsed;
-        workplace::extract_faqs(&mut parsed);
+        desktop::extract_faqs(&mut parsed);
         let size = |bytes: &Vec<u8>| u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         let site = &mut parsed.site;
         site.blobs = parsed.blobs.iter().map(|(id, bytes)| (*id, size(bytes))).collect();
@@ -607,7 +607,7 @@ impl<'a> SiteReader<'a> {
     }
 
     fn add_extension(&mut self, name: &Located<String>, spec: ExtensionSpec) -> Result<Extension, OperatorError> {
-        slips::check_typo(name)?;
+        typos::check_typo(name)?;
         if let Err(reason) = check_name(&name.value) {
             // An invalid name in a CSV row is reported as a CSV error.
             let in_table = !name.location.is_empty() && name.location.contains(".csv:");
@@ -665,7 +665,7 @@ impl<'a> SiteReader<'a> {
 
     pub(super) fn add_number(&mut self, number: &Located<String>, spec: NumberSpec) -> Result<(), OperatorError> {
         validate_name(number)?;
-        slips::check_typo(number)?;
+        typos::check_typo(number)?;
         if let Some(error) = import::check_number(number, &self.parsed.site.imported) {
             return Err(error);
         }

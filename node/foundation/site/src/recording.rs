@@ -2,12 +2,12 @@
 
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey, SiteKey};
 use super::read::{Part, value_error};
 use super::treatment::parse_dtmf;
-use super::words;
+use super::display;
 use crate::limits;
 
 const EXAMPLE: &str = "\"on-demand\"";
@@ -92,7 +92,7 @@ pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
 )
 .since(1)
 .requires("recording_notice")
-.display_with(|site| words::optional(site.recordings.opt_out_digit.map(DtmfDigit::as_char)));
+.display_with(|site| display::optional(site.recordings.opt_out_digit.map(DtmfDigit::as_char)));
 
 /// Checks that the recording opt-out digit does not conflict with a queue's DTMF digits.
 pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {

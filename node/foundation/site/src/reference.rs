@@ -5,9 +5,9 @@ use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, 
 use super::edit::schema::Section;
 use super::keys::{SiteKey, alternatives};
 use super::{
-    campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language, limit, look_up, mailbox,
-    own_crm, parking, price, privacy, provisioning, public, read, report, ring_group, room, script, secret, standing,
-    tables, webhook, words, workplace,
+    campaign, campaign_content, cases, centre, codes, crm_sync, flow_test, hours, kinds, language, limit, lookup, mailbox,
+    external_crm, parking, price, privacy, provisioning, public, read, report, ring_group, room, script, secure_dtmf, segmentation,
+    tables, webhook, display, desktop,
 };
 
 const HEAD: &str = "# Site file reference
@@ -225,14 +225,14 @@ fn build() -> Reference {
     doc.section(
         "[[look_up]]",
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
-        &[look_up::LOOKUP],
+        &[lookup::LOOKUP],
     );
-    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[copy::CRM_SYNC]);
+    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[crm_sync::CRM_SYNC]);
     doc.section(
         "[[crm]]",
         "Caller identification from an external CRM, and call write-back. See [external \
          CRM](../integrators/external-crm.md).",
-        &[own_crm::CRM],
+        &[external_crm::CRM],
     );
     doc.section_with(
         "[[mailbox]]",
@@ -362,7 +362,7 @@ fn add_crm_sections(doc: &mut Reference) {
     doc.section(
         "[[tier]]",
         "Queue treatment by customer tier. See [VIP tiers](../supervisors/segments.md#vip-tiers).",
-        &[standing::TIER],
+        &[segmentation::TIER],
     );
     doc.section(
         "[[field]]",
@@ -386,9 +386,9 @@ fn add_crm_sections(doc: &mut Reference) {
         "[[value]]",
         "Per-customer metrics, such as total spend. See [computed \
          values](../supervisors/segments.md#computed-values).",
-        &[standing::VALUE],
+        &[segmentation::VALUE],
     );
-    doc.section("[[segment]]", "Customer segments. See [segments](../supervisors/segments.md).", &[standing::SEGMENT]);
+    doc.section("[[segment]]", "Customer segments. See [segments](../supervisors/segments.md).", &[segmentation::SEGMENT]);
     doc.section(
         "[[campaign]]",
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
@@ -407,15 +407,15 @@ fn add_desktop_sections(doc: &mut Reference) {
     doc.section(
         "[[outcome]]",
         "Call outcomes (disposition codes). See [outcomes](../supervisors/outcomes.md).",
-        &[workplace::OUTCOME],
+        &[desktop::OUTCOME],
     );
     doc.section(
         "[[script]]",
         "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
-        &[workplace::AGENT_SCRIPT],
+        &[desktop::AGENT_SCRIPT],
     );
     doc.push_str("\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n");
-    doc.table(&[workplace::SCRIPT_STEP]);
+    doc.table(&[desktop::SCRIPT_STEP]);
     doc.section(
         "[[scorecard]]",
         "Evaluation forms for [quality reviews](../supervisors/quality.md).",
@@ -428,17 +428,17 @@ fn add_desktop_sections(doc: &mut Reference) {
         "Rules that [select contacts for review](../supervisors/quality.md#sampling).",
         &[super::quality::SAMPLING],
     );
-    doc.section("[[faq]]", "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.", &[workplace::FAQ]);
+    doc.section("[[faq]]", "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.", &[desktop::FAQ]);
     doc.section(
         "[[secret]]",
         "Sensitive input, such as a card number, that agents can request during a call. See \
          [secure DTMF capture](../supervisors/secure-dtmf.md).",
-        &[secret::SECURE_DTMF],
+        &[secure_dtmf::SECURE_DTMF],
     );
     doc.section(
         "[[city]]",
         "City names by number prefix. Major cities in China and Germany are built in.",
-        &[workplace::CITY],
+        &[desktop::CITY],
     );
 }
 
@@ -447,7 +447,7 @@ fn default_cell<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, defaults: &S
     let others = alternatives(keys, key.name);
     if !others.is_empty() {
         let others: Vec<String> = others.iter().map(|other| format!("`{other}`")).collect();
-        return format!("required unless {} is set", words::join_or(&others));
+        return format!("required unless {} is set", display::join_or(&others));
     }
     match key.format_value(defaults) {
         _ if key.is_required => "required".to_owned(),
@@ -481,7 +481,7 @@ pub(super) mod tests {
             files.insert(secret.to_owned(), b"geheim\n".to_vec());
         }
         files.insert("bridge.secret".to_owned(), b"0123456789abcdef".to_vec());
-        let ca_pem = super::super::look_up::tests::CA_PEM;
+        let ca_pem = super::super::lookup::tests::CA_PEM;
         files.insert("company-ca.pem".to_owned(), ca_pem.into());
         let faq = b"question,answer\nHow long?,Two years\n".to_vec();
         files.insert("faq.csv".to_owned(), faq);

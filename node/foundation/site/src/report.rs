@@ -2,14 +2,14 @@
 
 use strowger_model::ids::ReportName;
 use strowger_model::site::{ReportInterval, ReportSchedule, ReportFormat, ReportSubject, ReportSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
     Part, SiteReader, check_limit, parse_email_address, insert_unique, invalid_value, read_name, validate_name, value_error,
 };
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type ReportKey = SiteKey<ReportSpec>;
@@ -65,7 +65,7 @@ pub(super) const REPORT: &[ReportKey] = &[
         },
     )
     .since(1)
-    .display_with(|report| words::optional(report.dir.as_ref())),
+    .display_with(|report| display::optional(report.dir.as_ref())),
     ReportKey::texts(
         "email",
         "[\"boss@example.com\"]",
@@ -81,7 +81,7 @@ pub(super) const REPORT: &[ReportKey] = &[
         },
     )
     .since(1)
-    .display_with(|report| words::list(&report.email)),
+    .display_with(|report| display::list(&report.email)),
     ReportKey::enumeration(
         "shows",
         "\"full\"",
@@ -103,7 +103,7 @@ pub(super) const REPORT: &[ReportKey] = &[
         },
     )
     .since(3)
-    .display_with(|report| words::optional(report.saved.as_ref())),
+    .display_with(|report| display::optional(report.saved.as_ref())),
 ];
 
 impl SiteReader<'_> {

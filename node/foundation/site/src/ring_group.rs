@@ -3,14 +3,14 @@
 use strowger_model::ids::GroupName;
 use strowger_model::limits::RING_GROUP_MEMBERS;
 use strowger_model::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name, value_error,
 };
-use super::{bind, words};
+use super::{bind, display};
 
 type GroupKey = SiteKey<RingGroupSpec>;
 
@@ -35,7 +35,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
     )
     .since(1)
     .required()
-    .display_with(|group| words::list(group.ring_order())),
+    .display_with(|group| display::list(group.ring_order())),
     super::ringing::GROUP_CONFIRM,
     super::ringing::GROUP_ALERT_INFO,
     super::ringing::GROUP_NAME_PREFIX,

@@ -1,7 +1,7 @@
 //! Keys for distinctive ring, caller name prefixes and external phones.
 
 use strowger_model::site::{AgentSpec, NumberSpec, RingGroupSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::bind;

@@ -3,12 +3,12 @@
 use strowger_model::ids::Extension;
 use strowger_model::limits::CONFERENCE_PARTIES;
 use strowger_model::site::RoomSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error};
-use super::{bind, emergency, import, slips, words};
+use super::{bind, emergency, import, typos, display};
 use crate::limits;
 
 type RoomKey = SiteKey<RoomSpec>;
@@ -24,7 +24,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         Ok(())
     })
     .since(1)
-    .display_with(|room| words::list(&room.numbers)),
+    .display_with(|room| display::list(&room.numbers)),
     RoomKey::bound(
         "pin",
         "\"1234\"",
@@ -51,7 +51,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         },
     )
     .since(3)
-    .display_with(|room| words::optional(room.moderator_pin.as_ref())),
+    .display_with(|room| display::optional(room.moderator_pin.as_ref())),
     RoomKey::flag(
         "wait_for_moderator",
         "true",
@@ -127,7 +127,7 @@ impl SiteReader<'_> {
     /// Rejects a room number that is already in use.
     fn check_room_number(&self, number: &Located<String>) -> Result<(), OperatorError> {
         let site = &self.parsed.site;
-        slips::check_typo(number)?;
+        typos::check_typo(number)?;
         emergency::check_conflict(site, number)?;
         if let Some(error) = import::check_number(number, &site.imported) {
             return Err(error);

@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use strowger_model::ids::Extension;
 use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::RouteSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::RouteKey;
 use super::paging::resolve_extensions;
 use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
-use super::{limits, range, words};
+use super::{limits, range, display};
 
 const DIAL_STRING_HINT: &str = "use digits, * and #, with an optional leading +";
 
@@ -64,7 +64,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
         Ok(())
     })
     .since(3)
-    .display_with(|route| words::non_empty(&route.prepend)),
+    .display_with(|route| display::non_empty(&route.prepend)),
     RouteKey::texts(
         "extensions",
         "[\"1001\"]",
@@ -75,7 +75,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
         },
     )
     .since(3)
-    .display_with(|route| words::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
+    .display_with(|route| display::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
     RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reader, route, text| reader.set_route_trunks(route, &[text]))
         .since(1),
     RouteKey::texts(
@@ -86,7 +86,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
     )
     .since(1)
     .alternative_to("trunk")
-    .display_with(|route| words::list(route.trunks.iter().map(words::weighted))),
+    .display_with(|route| display::list(route.trunks.iter().map(display::weighted))),
     super::recording::ROUTE,
 ];
 

@@ -2,12 +2,12 @@
 
 use strowger_analytics::query::{self, limits::SERIES_MAX};
 use strowger_model::site::{ReportChart, SavedReportSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 /// Maximum length of a title or description, which every site version stores.
@@ -21,22 +21,22 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
         bind::parsed(&mut report.title, parse_caption)
     })
     .since(3)
-    .display_with(|report| words::non_empty(&report.title)),
+    .display_with(|report| display::non_empty(&report.title)),
     SavedKey::bound("title_zh", "\"各技能组通话量\"", "heading in Chinese", |report| {
         bind::parsed(&mut report.title_zh, parse_caption)
     })
     .since(3)
-    .display_with(|report| words::non_empty(&report.title_zh)),
+    .display_with(|report| display::non_empty(&report.title_zh)),
     SavedKey::bound("description", "\"Finished calls.\"", "note below the table", |report| {
         bind::parsed(&mut report.description, parse_caption)
     })
     .since(3)
-    .display_with(|report| words::non_empty(&report.description)),
+    .display_with(|report| display::non_empty(&report.description)),
     SavedKey::bound("description_zh", "\"已结束的通话。\"", "note in Chinese", |report| {
         bind::parsed(&mut report.description_zh, parse_caption)
     })
     .since(3)
-    .display_with(|report| words::non_empty(&report.description_zh)),
+    .display_with(|report| display::non_empty(&report.description_zh)),
     SavedKey::manual(
         "sql",
         "\"SELECT queue, count(*) AS calls FROM calls WHERE started_at >= :from AND started_at < :to GROUP BY 1\"",
@@ -44,7 +44,7 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
     )
     .since(3)
     .required()
-    .display_with(|report| words::short_hash(&report.sql)),
+    .display_with(|report| display::short_hash(&report.sql)),
     SavedKey::enumeration(
         "chart",
         "\"bar\"",
@@ -54,7 +54,7 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
     .since(3),
     SavedKey::manual("series", "[\"calls\"]", "up to five columns to chart; defaults to the first numeric ones")
         .since(3)
-        .display_with(|report| words::list(&report.series)),
+        .display_with(|report| display::list(&report.series)),
     SavedKey::bound(
         "client",
         "\"acme\"",
@@ -96,7 +96,7 @@ fn check_series(spec: &SavedReportSpec, series: &Located<String>, columns: &[Str
     if spec.chart == ReportChart::Table {
         Err(value_error("`series` requires a chart", "add chart = \"bar\"", &series.location))
     } else if !columns.contains(&series.value) {
-        Err(invalid_value(series, "a value column of the query", &format!("use {}", words::join_or(columns))))
+        Err(invalid_value(series, "a value column of the query", &format!("use {}", display::join_or(columns))))
     } else if spec.series.contains(&series.value) {
         Err(duplicate("series", series))
     } else {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use strowger_model::call::data::is_private;
 use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use crate::naming::value_error;

@@ -4,9 +4,9 @@
 
 pub(super) mod accept;
 pub(super) mod attendant;
-mod offered;
+mod inferred_choices;
 pub(super) mod record;
-pub(super) mod values;
+pub(super) mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,16 +21,16 @@ use strowger_model::site::{
     Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec,
     NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 
-use self::values::{steps, variables_set, variables_used};
+use self::variables::{steps, variables_set, variables_used};
 use super::keys::{SiteKey, one_of};
 use super::read::{
     Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of, read_name, validate_name,
     value_error,
 };
-use super::{bind, say, secret, words};
+use super::{bind, tts, secure_dtmf, display};
 use crate::{limits, screen_pop_url};
 
 type MenuKey = SiteKey<MenuSpec>;
@@ -45,7 +45,7 @@ pub(super) const MENU: &[MenuKey] = &[
         bind::resolved(&mut menu.prompt, |reader, text| reader.prompt(&text))
     })
     .since(1)
-    .display_with(|menu| say::format_play(&menu.prompt)),
+    .display_with(|menu| tts::format_play(&menu.prompt)),
     MenuKey::bound(
         "say",
         "\"For orders press 1.\"",
@@ -54,7 +54,7 @@ pub(super) const MENU: &[MenuKey] = &[
     )
     .since(1)
     .alternative_to("play")
-    .display_with(|menu| say::format_say(&menu.prompt)),
+    .display_with(|menu| tts::format_say(&menu.prompt)),
     MenuKey::custom(
         "keys",
         "{1 = \"queue:main\", 9 = \"repeat\"}",
@@ -69,7 +69,7 @@ pub(super) const MENU: &[MenuKey] = &[
     .required()
     .display_with(|menu| {
         let keys = menu.keys.iter();
-        words::list(keys.map(|(key, target)| format!("{}={target}", key.as_char())))
+        display::list(keys.map(|(key, target)| format!("{}={target}", key.as_char())))
     }),
     MenuKey::seconds("wait_s", "5", 1..=60, "input timeout after the prompt", |menu| &mut menu.wait_ms).since(1),
     MenuKey::number("tries", "3", 1..=10, "maximum attempts on timeout or invalid input", |menu| &mut menu.tries)
@@ -101,7 +101,7 @@ pub(super) const FLOW: &[FlowKey] = &[
     )
     .since(1)
     .required()
-    .display_with(|flow| words::list(flow.steps.iter().map(format_step))),
+    .display_with(|flow| display::list(flow.steps.iter().map(format_step))),
     attendant::FLOW_DIRECT_DIAL,
     attendant::FLOW_TIMEOUT,
     attendant::FLOW_LANGUAGE,
@@ -482,7 +482,7 @@ fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Ope
         let (digits, into, is) = (draft.digits, draft.into, draft.is);
         let is_checked = draft.secret && is.is_none() && into.is_none();
         let digits = if let Some(digits) = digits.filter(|_| is_checked) {
-            let check = secret::StepCheck {
+            let check = secure_dtmf::StepCheck {
                 digits,
                 has_check_digit: draft.check_digit,
                 lookup: draft.lookup,
@@ -491,9 +491,9 @@ fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Ope
             };
             DigitRule::Checked(check.read(part)?)
         } else {
-            secret::reject_check_keys(part)?;
+            secure_dtmf::reject_check_keys(part)?;
             match draft.secret {
-                true => secret::pin_rule(is, digits.is_none() && into.is_none(), part)?,
+                true => secure_dtmf::pin_rule(is, digits.is_none() && into.is_none(), part)?,
                 false => free_input_rule(digits, into, is.is_none(), part)?,
             }
         };
@@ -562,7 +562,7 @@ fn format_step(step: &FlowStep) -> String {
                     format!("{min}-{max} into {into}{}", accept::suffix(collect))
                 }
                 DigitRule::Code(code) => format!("for {code}"),
-                DigitRule::Checked(check) => secret::format_check(check),
+                DigitRule::Checked(check) => secure_dtmf::format_check(check),
             };
             let (prompt, seconds) = (format_prompt(&collect.prompt), collect.wait_ms / 1_000);
             let (tries, otherwise) = (collect.tries, &collect.otherwise);
@@ -578,13 +578,13 @@ fn format_step(step: &FlowStep) -> String {
             format!("look_up {lookup} key {key} timeout_ms {ms} unknown {not_found} otherwise {otherwise}")
         }
         FlowStep::Bot(step) => {
-            let (bot, handover) = (&step.bot, words::list(&step.handover));
+            let (bot, handover) = (&step.bot, display::list(&step.handover));
             format!("bot {bot} handover {handover} otherwise {}", step.otherwise)
         }
         FlowStep::Record(step) => record::format_step(step),
         FlowStep::Go(go) => format!("go {go}"),
         FlowStep::GoVariable(step) => {
-            format!("go {} otherwise {}", step.template, words::optional(step.otherwise.as_ref()))
+            format!("go {} otherwise {}", step.template, display::optional(step.otherwise.as_ref()))
         }
         FlowStep::Directory(step) => format!(
             "directory {} wait_s {} tries {} otherwise {}",
@@ -599,7 +599,7 @@ fn format_step(step: &FlowStep) -> String {
 fn format_prompt(prompt: &Prompt) -> String {
     match &prompt.text {
         Some(_) => format!("say {prompt}"),
-        None => format!("play {}", words::audio_hash(Some(&prompt.audio))),
+        None => format!("play {}", display::audio_hash(Some(&prompt.audio))),
     }
 }
 
@@ -729,7 +729,7 @@ impl SiteReader<'_> {
         if let FlowStep::Collect(collect) = &step
             && let DigitRule::Checked(check) = &collect.digits
         {
-            secret::require_secure_lookup(&self.parsed.site, check, &part)?;
+            secure_dtmf::require_secure_lookup(&self.parsed.site, check, &part)?;
         }
         Ok(step)
     }
@@ -776,7 +776,7 @@ impl SiteReader<'_> {
             let used = variables_used(step).into_iter();
             used.map(move |name| (Script::Flow(flow.clone()), name))
         });
-        for (script, name) in used.chain(say::spoken_variables(site)) {
+        for (script, name) in used.chain(tts::spoken_variables(site)) {
             if !assigned.contains(name) {
                 let what = format!("{script} uses variable `{name}`, which no step sets");
                 let next = match nearest(name, assigned.iter().copied()) {

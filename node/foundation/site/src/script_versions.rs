@@ -1,7 +1,7 @@
 //! Versions of agent scripts. Each is stored as a script named `NAME@VERSION`, so that answers record it too.
 
 use strowger_model::site::{AgentScriptSpec, CampaignSpec, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use super::keys::{NameKey, check};
 use super::read::{Part, SiteReader, value_error};

@@ -3,14 +3,14 @@
 use std::net::Ipv6Addr;
 
 use strowger_model::site::{EncryptionPolicy, TrunkSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Protocol;
 
 use super::keys::{ExtensionKey, GlobalKey, TrunkKey, one_of};
 use super::read::{Part, invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
@@ -76,7 +76,7 @@ pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
     },
 )
 .since(1)
-.display_with(|site| words::list(&site.origins));
+.display_with(|site| display::list(&site.origins));
 
 pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
     "embed_origins",
@@ -92,7 +92,7 @@ pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
     },
 )
 .since(3)
-.display_with(|site| words::list(&site.embed_origins));
+.display_with(|site| display::list(&site.embed_origins));
 
 /// An origin that CSP's `frame-ancestors` can express, and whose frames may use the microphone.
 fn parse_embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
@@ -161,7 +161,7 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::look_up::tests::CA_PEM;
+    use super::super::lookup::tests::CA_PEM;
     use super::super::{ParsedSite, read};
     use super::*;
 

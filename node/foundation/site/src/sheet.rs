@@ -3,7 +3,7 @@
 use strowger_api::CustomerReject;
 use strowger_formats::table::{Error, Locale, Options, Row, Schema, Source, Table, pbx};
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 /// A CSV file or workbook.
 #[derive(Clone, Copy, Debug)]

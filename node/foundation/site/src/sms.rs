@@ -5,7 +5,7 @@ use strowger_model::conversation::Medium;
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::limits::SMS_CHARACTERS;
 use strowger_model::site::{AccountSpec, SmsProtocol, SmsSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
@@ -13,7 +13,7 @@ use super::credential::single_line;
 use super::keys::one_of;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::{check_url, rejection_reason};
-use super::{bind, words};
+use super::{bind, display};
 
 /// The number of keys at the end of [`SMS`] that apply only to HTTP gateways.
 pub(super) const GATEWAY_KEYS: usize = 4;
@@ -91,7 +91,7 @@ pub(super) const SMS: &[AccountKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::optional(spec.sms.callback_url.as_ref())),
+    .display_with(|spec| display::optional(spec.sms.callback_url.as_ref())),
     AccountKey::flag("inside", "false", "gateways: whether `url` may use a private address, and `http:`", |spec| {
         &mut spec.sms.allow_private
     })
@@ -116,7 +116,7 @@ pub(super) const SMS: &[AccountKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(spec.sms.fields.iter().map(|(name, gateway_name)| format!("{name}={gateway_name}")))),
+    .display_with(|spec| display::list(spec.sms.fields.iter().map(|(name, gateway_name)| format!("{name}={gateway_name}")))),
 ];
 
 fn is_digits(text: &str) -> bool {

@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use strowger_model::ids::Extension;
 use strowger_model::site::{NatSpec, Site, TrunkSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 use strowger_state::State;
 
 use super::keys::TrunkKey;
 use super::read::{Part, invalid_value, value_error};
-use super::{range, words};
+use super::{range, display};
 
 /// The longest IPv4 and IPv6 prefixes that count as wide for a public network: more than 256 addresses, or more than
 /// one subscriber line.
@@ -111,7 +111,7 @@ fn overlap_warnings(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String>
             let phones = range::summarize(in_network.into_iter());
             let cluster = site.service_addresses.iter();
             let cluster: Vec<&IpAddr> = cluster.filter(|cluster| network.contains(*cluster)).collect();
-            let cluster = (!cluster.is_empty()).then(|| words::list(cluster).replace(',', ", "));
+            let cluster = (!cluster.is_empty()).then(|| display::list(cluster).replace(',', ", "));
             let hosts = match (phones, cluster) {
                 (None, None) => continue,
                 (Some(phones), None) => format!("registered phones ({phones})"),

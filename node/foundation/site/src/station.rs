@@ -2,7 +2,7 @@
 
 use strowger_model::crm::case::appointment::StationSpec;
 use strowger_model::limits::DAY_MS;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::bind;
 use super::cases::parse_sla_duration;

@@ -6,14 +6,14 @@ use axum::http::Uri;
 use strowger_model::call::data::FROM_CARRIER;
 use strowger_model::ivr::flow::lookup::CALLER;
 use strowger_model::site::{FlowStep, RecordRule, Site, StreamSpec};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::SiteKey;
-use super::look_up::is_cleartext;
+use super::lookup::is_cleartext;
 use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type StreamKey = SiteKey<StreamSpec>;
@@ -48,7 +48,7 @@ const SERVER: &[StreamKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::list(spec.parameters.iter().map(|(name, text)| format!("{name}={text}")))),
+    .display_with(|spec| display::list(spec.parameters.iter().map(|(name, text)| format!("{name}={text}")))),
     StreamKey::seconds(
         "timeout_s",
         "3",
@@ -72,7 +72,7 @@ const SESSION: &[StreamKey] = &[
         Ok(())
     })
     .since(2)
-    .display_with(|spec| words::list(&spec.fields)),
+    .display_with(|spec| display::list(&spec.fields)),
     StreamKey::seconds(
         "first_audio_s",
         "5",

@@ -2,7 +2,7 @@
 
 use strowger_model::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
 use strowger_model::site::{Script, Target};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::read::{SiteReader, check_reference};

@@ -1,11 +1,11 @@
 //! `[[training]]`: the scripts of training calls.
 
 use strowger_model::site::ScenarioSpec;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, insert_unique, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 /// More turns would not fit into the maximum duration of a training call.
 const TURNS_MAX: usize = 100;
@@ -28,7 +28,7 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
     )
     .since(2)
     .required()
-    .display_with(|spec| words::list(spec.turns.iter().map(|turn| words::audio_hash(Some(turn))))),
+    .display_with(|spec| display::list(spec.turns.iter().map(|turn| display::audio_hash(Some(turn))))),
     ScenarioKey::seconds("silence_s", "2", 1..=60, "silence that ends the trainee's reply", |spec| {
         &mut spec.silence_ms
     })

@@ -3,14 +3,14 @@
 use strowger_model::site::{KeywordSpec, TranscriptionSpec};
 use strowger_model::transcript::Speaker;
 use strowger_model::transcript::text::Phrase;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, one_of};
-use super::look_up::is_cleartext;
+use super::lookup::is_cleartext;
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::{check_url, rejection_reason};
-use super::{bind, words};
+use super::{bind, display};
 
 /// Each phrase of a rule costs one pass over each transcript.
 const PHRASES_MAX: usize = 200;
@@ -55,7 +55,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| words::optional(spec.language.as_ref())),
+    .display_with(|spec| display::optional(spec.language.as_ref())),
     EndpointKey::bound("prompt", "\"Acme, SEPA\"", "vocabulary and spelling hint for the engine", |spec| {
         bind::parsed(&mut spec.prompt, single_line)
     })
@@ -82,7 +82,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         "file containing only the API key, sent as a bearer token; stored encrypted",
     )
     .since(2)
-    .display_with(|spec| words::secret(spec.has_secret)),
+    .display_with(|spec| display::secret(spec.has_secret)),
     EndpointKey::flag("inside", "false", "whether the URL may use `http:`, or a loopback or private address", |spec| {
         &mut spec.allow_private
     })
@@ -118,13 +118,13 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
     )
     .since(2)
     .required()
-    .display_with(|spec| words::list(&spec.phrases)),
+    .display_with(|spec| display::list(&spec.phrases)),
     KeywordKey::text("speaker", "\"customer\"", "`customer` or `agent`; by default, either", |_, spec, text| {
         spec.speaker = Some(one_of(&text, "a speaker", &Speaker::ALL, Speaker::as_str)?);
         Ok(())
     })
     .since(2)
-    .display_with(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
+    .display_with(|spec| display::optional(spec.speaker.map(Speaker::as_str))),
     KeywordKey::bound("queues", "[\"main\"]", "queues that it applies to; by default, all calls", |spec| {
         bind::queues(&mut spec.queues)
     })

@@ -3,13 +3,13 @@
 use strowger_model::ids::QueueName;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Callback, QueueSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_state::acd::treatment::find_overflow_loop;
 
 use super::keys::QueueKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{bind, words};
+use super::{bind, display};
 
 /// Keys for the treatment of waiting callers, and for queue exits.
 pub(super) const TREATMENT: &[QueueKey] = &[
@@ -49,8 +49,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .since(1)
     .requires("advert_key")
     .display_with(|queue| match &queue.treatment.advert {
-        Some((key, blob)) => format!("{} {}", key.as_char(), words::audio_hash(Some(blob))),
-        None => words::audio_hash(None),
+        Some((key, blob)) => format!("{} {}", key.as_char(), display::audio_hash(Some(blob))),
+        None => display::audio_hash(None),
     }),
     QueueKey::manual("advert_key", "\"2\"", "DTMF digit that plays `advert`").since(1).requires("advert"),
     QueueKey::custom(
@@ -68,7 +68,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("exit_key")
     .display_with(|queue| {
         let exit = queue.treatment.exit.as_ref();
-        words::optional(exit.map(|(key, to)| format!("{} {to}", key.as_char())))
+        display::optional(exit.map(|(key, to)| format!("{} {to}", key.as_char())))
     }),
     QueueKey::manual("exit_key", "\"0\"", "DTMF digit that exits the queue").since(1).requires("exit"),
     QueueKey::text(
@@ -94,7 +94,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("overflow")
     .display_with(|queue| {
         let limit = queue.treatment.max_wait.as_ref();
-        words::optional(limit.map(|(ms, to)| format!("{} {to}", ms / 1_000)))
+        display::optional(limit.map(|(ms, to)| format!("{} {to}", ms / 1_000)))
     }),
     QueueKey::custom(
         "max_length",
@@ -113,7 +113,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("overflow")
     .display_with(|queue| {
         let limit = queue.treatment.max_length.as_ref();
-        words::optional(limit.map(|(max, to)| format!("{max} {to}")))
+        display::optional(limit.map(|(max, to)| format!("{max} {to}")))
     }),
     QueueKey::bound(
         "no_agents",
@@ -143,7 +143,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let callback = callback.filter(|rule| !rule.messages_only);
-        words::optional(callback.map(|rule| rule.key.as_char()))
+        display::optional(callback.map(|rule| rule.key.as_char()))
     }),
     QueueKey::seconds(
         "callback_after_s",
@@ -182,7 +182,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
         let prefix = callback.map(|rule| &rule.prefix);
-        words::optional(prefix.filter(|prefix| !prefix.is_empty()))
+        display::optional(prefix.filter(|prefix| !prefix.is_empty()))
     }),
     QueueKey::text(
         "callback_hours",
@@ -197,7 +197,7 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("callback_key")
     .display_with(|queue| {
         let callback = queue.treatment.callback.as_ref();
-        words::optional(callback.and_then(|rule| rule.hours.as_ref()))
+        display::optional(callback.and_then(|rule| rule.hours.as_ref()))
     }),
     QueueKey::enumeration("callback_first", "\"customer\"", "which party a callback dials first", |queue| {
         &mut callback_mut(queue).first

@@ -6,12 +6,12 @@ use strowger_model::codec::Codec;
 use strowger_model::ids::TrunkName;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{CallerId, RouteSpec, Target, WeightedEntry};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
-use super::{carrier, secure, slips, sources, tables, words};
+use super::{carrier, secure, typos, sources, tables, display};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
@@ -30,7 +30,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| words::list(trunk.destinations.iter().map(words::weighted))),
+    .display_with(|trunk| display::list(trunk.destinations.iter().map(display::weighted))),
     TrunkKey::texts(
         "sources",
         "[\"192.0.2.48/29\"]",
@@ -43,7 +43,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| words::list(&trunk.sources)),
+    .display_with(|trunk| display::list(&trunk.sources)),
     TrunkKey::number(
         "channels",
         "30",
@@ -124,7 +124,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         |_, trunk, texts| {
             for text in &texts {
                 let all = &[Codec::Pcma, Codec::Pcmu, Codec::G722, Codec::Opus];
-                let codec = one_of(text, "a supported codec", all, words::codec)?;
+                let codec = one_of(text, "a supported codec", all, display::codec)?;
                 if trunk.codecs.contains(&codec) {
                     return Err(duplicate("codec", text));
                 }
@@ -135,7 +135,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     ).since(1)
     .display_with(|trunk| match trunk.codecs.len() {
         0 => "all except opus".to_owned(),
-        _ => words::list(trunk.codecs.iter().map(|codec| words::codec(*codec))),
+        _ => display::list(trunk.codecs.iter().map(|codec| display::codec(*codec))),
     }),
     TrunkKey::enumeration(
         "keys",
@@ -167,7 +167,7 @@ impl SiteReader<'_> {
     /// Parses an external number, with or without `outside:`, and normalises it for its route.
     pub(super) fn external_number(&self, text: &Located<String>) -> Result<String, OperatorError> {
         let number = text.value.strip_prefix("outside:").unwrap_or(&text.value);
-        slips::check_typo(&text.with_value(number.to_owned()))?;
+        typos::check_typo(&text.with_value(number.to_owned()))?;
         let site = &self.parsed.site;
         if emergency_service(site, number).is_some() {
             let what = format!("{number} is an emergency number and cannot be a target");

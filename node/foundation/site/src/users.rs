@@ -7,13 +7,13 @@ use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_formats::table::pbx::{self, User};
 use strowger_model::ids::Extension;
 use strowger_model::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RecordRule, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::ExtensionKey;
 use super::read::{SiteReader, invalid_value, read_label};
 use super::sheet::Sheet;
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
@@ -28,7 +28,7 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
     },
 )
 .since(1)
-.display_with(|extension| words::optional(extension.name.as_ref()));
+.display_with(|extension| display::optional(extension.name.as_ref()));
 
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
     "caller_id",

@@ -10,7 +10,7 @@ use strowger_model::ids::Extension;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 
-use super::{describe, limit, range, slips};
+use super::{describe, limit, range, typos};
 
 pub fn warnings(site: &Site) -> Vec<String> {
     let mut lines: Vec<String> = shadowed_extensions(site).into_iter().collect();
@@ -30,7 +30,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
     let slots_and_rooms = site.parking.keys().chain(site.rooms.keys());
     let numbers = site.numbers.keys().chain(slots_and_rooms).map(String::as_str);
-    lines.extend(slips::typo_warnings(extensions.chain(numbers)));
+    lines.extend(typos::typo_warnings(extensions.chain(numbers)));
     lines
 }
 

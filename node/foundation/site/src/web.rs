@@ -2,13 +2,13 @@
 
 use rustls::pki_types::DnsName;
 use strowger_model::site::{TurnSpec, Web};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::bind;
 use super::credential::single_line;
 use super::keys::SiteKey;
-use super::look_up::check_address;
+use super::lookup::check_address;
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use crate::limits;
 

@@ -6,13 +6,13 @@ use axum::http::Uri;
 use strowger_model::ids::WebhookName;
 use strowger_model::site::WebhookSpec;
 use strowger_platform::egress::{is_internal, signing_key};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::carrier::parse_password;
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
-use super::{bind, words};
+use super::{bind, display};
 use crate::limits;
 
 type WebhookKey = SiteKey<WebhookSpec>;
@@ -43,7 +43,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         },
     ).since(1)
     .required()
-    .display_with(|hook| words::list(&hook.events)),
+    .display_with(|hook| display::list(&hook.events)),
     WebhookKey::manual(
         "secret_file",
         "\"shop.secret\"",

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use strowger_model::cluster::zone;
 use strowger_model::site::{FailoverMode, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_state::State;
 
 use super::read::{Part, invalid_value, value_error};
-use super::words;
+use super::display;
 
 /// Reads `preferred_zones`, after `service_addresses` and `takeover`.
 pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
@@ -40,7 +40,7 @@ pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
         let reason = if serving.is_empty() {
             "no call-carrying node has a zone".to_owned()
         } else if !serving.contains(name.as_str()) {
-            format!("the call-carrying nodes are in {}", words::list(serving.iter()))
+            format!("the call-carrying nodes are in {}", display::list(serving.iter()))
         } else if effective != name {
             format!("it moves with {anchor}, which prefers \"{effective}\"")
         } else {

@@ -11,7 +11,7 @@ mod actors;
 mod alarms;
 mod appointments;
 mod blocklist;
-mod board;
+mod dashboard;
 mod ca;
 mod call_control;
 mod campaign_results;
@@ -19,7 +19,7 @@ mod cases;
 mod clock;
 mod columns;
 mod conversations;
-mod counted;
+mod counted_events;
 mod customers;
 mod dead_letters;
 mod desk;
@@ -27,7 +27,7 @@ mod desk_lists;
 mod dialer;
 mod explanations;
 mod faxes;
-mod figures;
+mod statistics;
 mod follow_me;
 mod hours;
 mod idempotency;
@@ -40,7 +40,7 @@ mod limits;
 mod live;
 mod live_changes;
 mod mailboxes;
-pub mod named;
+pub mod name_match;
 mod network;
 mod nodes;
 mod operators;
@@ -57,15 +57,15 @@ mod replay;
 mod reporting_copies;
 mod restore_hold;
 mod reviews;
-mod rights;
+mod erasures;
 mod routes;
-mod say;
+mod tts;
 mod search;
-mod secrets;
+mod secure_dtmf;
 mod segments;
 mod site_edits;
 mod sites;
-mod standing;
+mod segmentation;
 mod statements;
 mod targets;
 mod tasks;
@@ -87,7 +87,7 @@ pub use self::appointments::{
     Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit, Station,
 };
 pub use self::blocklist::{BlockedCaller, NewBlock};
-pub use self::board::{
+pub use self::dashboard::{
     AbandonedCaller, Dashboard, DashboardAgent, DashboardCall, DashboardCaller, DashboardChannel, DashboardQueue, DashboardStats, DashboardTrend,
 };
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
@@ -108,7 +108,7 @@ pub use self::conversations::{
     ConversationCommand, ConversationDraft, ConversationMessage, MailboxImport, MessageAttachment, MessageProblem,
     NewConversation, NewConversationMessage, ReplyDefaults,
 };
-pub use self::counted::CountedEvent;
+pub use self::counted_events::CountedEvent;
 pub use self::customers::{
     ConfirmedField, Customer, CustomerDetails, CustomerImport, CustomerLine, CustomerMerge, CustomerPatch,
     CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction, MergeConflict, MergeRequest,
@@ -128,7 +128,7 @@ pub use self::desk_lists::{
 pub use self::dialer::{Compliance, Dialer};
 pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
-pub use self::figures::{CallStats, STAT_DEFINITIONS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
+pub use self::statistics::{CallStats, STAT_DEFINITIONS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
 pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::idempotency::{
@@ -171,11 +171,11 @@ pub use self::reviews::{
     CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext, QualityScores,
     ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary, Scorecard, ScorecardCriterion,
 };
-pub use self::rights::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
+pub use self::erasures::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
 pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
-pub use self::say::{SITE_TTS_PREFIX, TtsPreviewRequest};
+pub use self::tts::{SITE_TTS_PREFIX, TtsPreviewRequest};
 pub use self::search::{SearchHit, SearchKind, SearchPage};
-pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
+pub use self::secure_dtmf::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segments::{Exit, CallMonitor, Party, Segment};
 pub use self::site_edits::{
     EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
@@ -185,7 +185,7 @@ pub use self::sites::{
     PROMPT_SET_AUDIO_SUFFIXES, PROMPT_SET_TEXT_FILES, SiteChange, SiteUpload, SiteVersion, ffmpeg_command, is_prompt_set_file,
     prompt_set_files,
 };
-pub use self::standing::{
+pub use self::segmentation::{
     AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment, CustomerSegments, CustomerValue,
     MissingCount, MissingField, SalesFunnel, SegmentMatch, SegmentName, SegmentPreview, SegmentationRun,
 };

@@ -10,7 +10,7 @@ use std::time::Duration;
 use socket2::SockRef;
 use strowger_model::ids::NodeId;
 use strowger_model::security::ban::{BanLevel, source_of};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_supervisor::task;
 use tokio::net::{TcpListener, TcpSocket};

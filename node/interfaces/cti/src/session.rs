@@ -8,7 +8,7 @@ use strowger_api as api;
 use strowger_api::ops::{self, Operation};
 use strowger_model::ids::Extension;
 use strowger_model::security::access::Author;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::ApiError;
 use strowger_service::security::access_scope::{AccessScope, ScopedResource};

@@ -11,9 +11,9 @@ use strowger_analytics::statistics::mos::{MosHistogram, SCORE_BOUNDS};
 use strowger_api as api;
 use strowger_cluster::ClusterStats;
 use strowger_cluster::commits::BOUNDS_MS;
-use strowger_model::crm::case_sum::CaseSummaryRow;
-use strowger_model::operations::condition::Severity;
-use strowger_model::statistics::tally::{WAIT_BUCKETS, wait_bucket_bound_ms};
+use strowger_model::crm::case_summary::CaseSummaryRow;
+use strowger_model::operations::node_alarm::Severity;
+use strowger_model::statistics::counters::{WAIT_BUCKETS, wait_bucket_bound_ms};
 use strowger_platform::lookup::LookupCounts;
 use strowger_platform::memory::Memory;
 

@@ -6,7 +6,7 @@ use strowger_actors::command_client::CommandError;
 use strowger_model::command::{Command, Reply};
 use strowger_model::operations::quarantine::QUARANTINE_ALARM;
 use strowger_model::ports::RowsRead;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use tokio::time::{Instant, sleep};
 
 use crate::crm::customers::read_blocking;

@@ -11,7 +11,7 @@ use strowger_analytics::ReportingDbError;
 use strowger_model::command::Rejection;
 use strowger_model::crm::case::appointment::AppointmentError;
 use strowger_model::outbound::list::ListError;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 use strowger_site::range;
 use tokio::task::JoinError;

@@ -1,13 +1,13 @@
 //! Resolves list filters to ids. A filter may identify an agent, queue, client or customer by id, name or name prefix.
 
 use strowger_analytics::statistics::StatsGrouping;
-use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
+use strowger_api::name_match::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::ops;
 use strowger_dialplan::numbering;
 use strowger_model::crm::customer::{customers_by_number, read_customer};
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::ids::{AgentId, CustomerId};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::NodeContext;
@@ -144,7 +144,7 @@ mod tests {
 
     use strowger_model::ids::{QueueName, TenantId};
     use strowger_model::site::row::SiteRow;
-    use strowger_model::statistics::tally::{StatsRow, Subject};
+    use strowger_model::statistics::counters::{StatsRow, Subject};
     use strowger_model::time::TimeMs;
 
     use super::*;

@@ -261,7 +261,7 @@ pub struct NodeContext {
     pub liveness: crate::cluster::liveness::SignallingLiveness,
     /// Rolling-window statistics for the dashboard.
     pub recent: RollingStats,
-    pub dashboards: crate::acd::board_cache::DashboardCache,
+    pub dashboards: crate::acd::dashboard_cache::DashboardCache,
     pub faqs: crate::desktop::faq_cache::FaqCache,
     /// The recording archive, if the node file configures one.
     pub archive: OnceLock<Arc<Archive>>,
@@ -371,7 +371,7 @@ impl NodeContext {
             unstarted_nodes: crate::operations::open_alarms::UnstartedNodes::default(),
             last_quorum: crate::cluster::quorum::LastQuorum::default(),
             liveness: crate::cluster::liveness::SignallingLiveness::default(),
-            dashboards: crate::acd::board_cache::DashboardCache::default(),
+            dashboards: crate::acd::dashboard_cache::DashboardCache::default(),
             faqs: crate::desktop::faq_cache::FaqCache::default(),
         })
     }

@@ -6,7 +6,7 @@ use jiff::tz::TimeZone;
 use strowger_model::ids::TenantId;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::error::ApiError;
 use crate::{NodeContext, tenant};

@@ -14,7 +14,7 @@ use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::AuditRow;
 use strowger_model::voicemail::mailbox::VoicemailRow;
-use strowger_platform::fault::{OperatorError, code, printable};
+use strowger_platform::operator_error::{OperatorError, code, printable};
 
 use crate::backup::later::CarryOver;
 

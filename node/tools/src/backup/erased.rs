@@ -27,8 +27,8 @@ use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_platform::erasure_marks::TombstoneKey;
-use strowger_platform::fault::printable;
+use strowger_platform::tombstones::TombstoneKey;
+use strowger_platform::operator_error::printable;
 use strowger_platform::secrets::{SealKey, Vault};
 
 use crate::backup::later::{CarryOver, LaterState};

@@ -19,7 +19,7 @@ use strowger_model::number::E164;
 use strowger_model::outbound::task::{OptOut, Task};
 use strowger_model::ports::{Row, Table};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 use strowger_service::outbound::do_not_call;
 

@@ -7,7 +7,7 @@ use std::path::{Component, Path};
 use serde::{Deserialize, Serialize};
 use strowger_cluster::copy::{CopyPosition, RowsFile};
 use strowger_model::ports::FEATURE_LEVEL;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 /// The backup format version that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;

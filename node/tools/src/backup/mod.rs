@@ -19,11 +19,11 @@ mod export;
 mod later;
 pub mod limits;
 mod manifest;
-mod messages;
+mod voicemail;
 pub mod migrate;
 mod restore;
-mod series;
-mod sounds;
+mod rotation;
+mod restored_audio;
 mod stopped;
 mod take;
 

@@ -17,15 +17,15 @@ use strowger_platform::alarms::wall;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
 use strowger_state::operations::restore_commands;
 
 use super::later::LaterState;
 use super::manifest::Manifest;
-use super::messages::{self, SampleCounts};
-use super::sounds::RestoredAudio;
+use super::voicemail::{self, SampleCounts};
+use super::restored_audio::RestoredAudio;
 use super::{attachments, continuous, erased, export};
 
 /// The options of `strowgerd restore`.
@@ -115,7 +115,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     attachments::restore(&manifest, from, &config.data).map_err(failed)?;
     // The audio cannot be decrypted without the old key.
     let samples = match old_key {
-        Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
+        Some(_) => voicemail::restore(&manifest, from, &config.data).map_err(failed)?,
         None => SampleCounts::new(),
     };
     bootstrap_cluster(&config, Restored { manifest, rows, bytes, samples, later, old_key })

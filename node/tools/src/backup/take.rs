@@ -17,7 +17,7 @@ use strowger_model::ids::RecordingId;
 use strowger_platform::alarms::wall;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{backup_status, bootstrap, runtime};
 use strowger_service::operations::backup_stream::{BackupFrameKind, BackupHeader, BackupTrailer};
@@ -25,7 +25,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::manifest::{FORMAT, FileHash, Manifest};
-use super::{series, stopped};
+use super::{rotation, stopped};
 use crate::backup::limits;
 
 /// The options of `strowgerd backup`.
@@ -97,7 +97,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
         backup_status::record_attempt(&config.data, Ok(vec![backup]));
         return omitted.check(&options.to).inspect_err(|error| backup_status::record_attempt(&config.data, Err(error)));
     };
-    let path = series::backup_path(&options.to, jiff::Timestamp::now());
+    let path = rotation::backup_path(&options.to, jiff::Timestamp::now());
     let result = take_backup(Source::Running(&config), options, &path).await;
     // Only scheduled runs record a failure. In an interactive run, the operator sees the error.
     let is_scheduled = !std::io::stderr().is_terminal();
@@ -107,9 +107,9 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     let completeness = result?.check(&path);
     // Older backups may have the only copy of a missing attachment. The bound keeps the disk from filling up.
     let keep = if completeness.is_ok() { keep } else { keep.saturating_mul(2) };
-    let pruned = series::prune(&options.to, usize::from(keep), &path);
+    let pruned = rotation::prune(&options.to, usize::from(keep), &path);
     let dir = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
-    backup_status::record_attempt(&config.data, Ok(series::list_retained(&dir, keep)));
+    backup_status::record_attempt(&config.data, Ok(rotation::list_retained(&dir, keep)));
     completeness.inspect_err(|error| backup_status::record_attempt(&config.data, Err(error)))?;
     pruned.map_err(|error| {
         let what = format!("backup succeeded, but old backups could not be deleted: {error}");
@@ -243,7 +243,7 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
 fn unreachable(config: &NodeConfig, reason: impl std::fmt::Display) -> OperatorError {
     let what = format!("the node is unreachable: {reason}");
     let error = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
-    OperatorError { exit: strowger_platform::fault::Exit::Unreachable, ..error.at(config.file.display().to_string()) }
+    OperatorError { exit: strowger_platform::operator_error::Exit::Unreachable, ..error.at(config.file.display().to_string()) }
 }
 
 /// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.

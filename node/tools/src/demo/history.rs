@@ -15,7 +15,7 @@ use strowger_api::ops;
 use strowger_model::demo::{SyntheticCall, SyntheticDay};
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::STATS_INTERVAL_MS;
+use strowger_model::statistics::counters::STATS_INTERVAL_MS;
 use strowger_model::time::TimeMs;
 
 use super::activity;

@@ -15,7 +15,7 @@ use strowger_sip::transport::{BindError, Protocol};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::voice::ToneSender;
+use super::tone::ToneSender;
 
 /// REGISTER timeout, after which the next address is tried.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(3);

@@ -23,36 +23,36 @@
 mod activity;
 mod business;
 mod chat;
-mod clerk;
+mod desk;
 mod company;
-mod establish;
-mod folder;
+mod cluster;
+mod directory;
 mod history;
 mod http;
 mod line;
 mod nodes;
 mod operations;
 mod reviews;
-mod screen;
+mod output;
 mod servers;
 mod site;
-mod town;
+mod pstn;
 mod traffic;
 mod visitor;
-mod voice;
+mod tone;
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use establish::DemoCluster;
-use folder::DemoDir;
+use cluster::DemoCluster;
+use directory::DemoDir;
 use nodes::Nodes;
 pub use nodes::update_pid_file;
 use site::DemoSite;
 use strowger_model::conversation::Medium;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime;
 use strowger_supervisor::task;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -88,7 +88,7 @@ pub struct DemoOptions {
     pub site: Option<PathBuf>,
     /// Number of nodes
     #[arg(long, value_name = "N", default_value = "3",
-          value_parser = clap::value_parser!(u8).range(1..=i64::from(folder::NODES_MAX)))]
+          value_parser = clap::value_parser!(u8).range(1..=i64::from(directory::NODES_MAX)))]
     pub nodes: u8,
 }
 
@@ -170,28 +170,28 @@ async fn run_demo(options: &DemoOptions, dir: &DemoDir, nodes: &mut Nodes) -> Re
     let (ready, is_seeded, history) = tokio::join!(readiness, seeding, loading);
     ready?;
     if !is_seeded && let Err(reason) = site.add_customers(cluster.first_api()).await {
-        screen::print_note(&format!("cannot load the sample customers: {reason}"));
+        output::print_note(&format!("cannot load the sample customers: {reason}"));
     }
-    screen::print(&ready_line(dir, &cluster.urls(), &sip))?;
-    screen::print_note(&files_text(dir));
+    output::print(&ready_line(dir, &cluster.urls(), &sip))?;
+    output::print_note(&files_text(dir));
     if let Some(history) = history {
-        screen::print_note(history);
+        output::print_note(history);
         for (name, path) in PAGES {
-            screen::print_note(&format!("{name:<12} {}{path}", cluster.first_api().url()));
+            output::print_note(&format!("{name:<12} {}{path}", cluster.first_api().url()));
         }
     }
     for chat in site.parsed.site.accounts.keys().filter(|id| id.medium() == Medium::Chat) {
-        screen::print_note(&format!("web chat     {}/chat?name={}", cluster.first_api().url(), chat.name()));
+        output::print_note(&format!("web chat     {}/chat?name={}", cluster.first_api().url(), chat.name()));
     }
     let phones = dir.read_passwords()?;
     let start = || Traffic::start(&site, &phones, &sip, cluster.apis());
     let traffic = (!options.no_traffic).then(start);
     let simulated = traffic.as_ref().map(Traffic::extensions).unwrap_or_default();
-    if screen::should_open_console(options.headless) {
+    if output::should_open_console(options.headless) {
         let free = phones.keys().filter(|extension| !simulated.contains(*extension));
-        let help = screen::help_text(dir, &sip, &site, free.map(String::as_str));
-        screen::print(&help)?;
-        screen::run_console(dir, &cluster.urls()).await
+        let help = output::help_text(dir, &sip, &site, free.map(String::as_str));
+        output::print(&help)?;
+        output::run_console(dir, &cluster.urls()).await
     } else {
         watch(dir, nodes).await
     }
@@ -208,7 +208,7 @@ async fn load_history(options: &DemoOptions, site: &DemoSite, cluster: &DemoClus
     let (api, site) = (cluster.first_api().clone(), site.parsed.site.clone());
     let loading = task::spawn(async move {
         if let Err(reason) = history::load(&api, &site).await {
-            screen::print_note(&format!("cannot load the synthetic history: {reason}; start over with --fresh"));
+            output::print_note(&format!("cannot load the synthetic history: {reason}; start over with --fresh"));
         }
     });
     let wait = if options.history { Duration::MAX } else { HISTORY_WAIT };
@@ -223,7 +223,7 @@ async fn watch(dir: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     loop {
         for number in nodes.take_exited() {
             let file = dir.node_file(number);
-            screen::print_note(&format!(
+            output::print_note(&format!(
                 "node {number} exited; restart it with strowgerd run --config {}",
                 file.display()
             ));
@@ -234,7 +234,7 @@ async fn watch(dir: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
 
 fn service_addresses(site: &DemoSite) -> Vec<SocketAddr> {
     let addresses = site.parsed.site.service_addresses.iter();
-    addresses.map(|ip| SocketAddr::new(*ip, folder::SIP_PORT)).collect()
+    addresses.map(|ip| SocketAddr::new(*ip, directory::SIP_PORT)).collect()
 }
 
 fn ready_line(dir: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {

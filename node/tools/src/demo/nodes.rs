@@ -15,9 +15,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
-use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
+use super::directory::{DemoDir, api_address, cluster_address, write_atomic};
 use crate::limits;
 
 /// How often a terminating process is polled.
@@ -160,7 +160,7 @@ fn bind_error(protocol: &str, address: SocketAddr, error: &std::io::Error) -> Op
 
 fn all_running(dir: &DemoDir) -> Vec<(u8, Pid)> {
     // Include the nodes of a previous, larger demo.
-    (1..=super::folder::NODES_MAX).filter_map(|number| Some((number, running_pid(dir, number)?))).collect()
+    (1..=super::directory::NODES_MAX).filter_map(|number| Some((number, running_pid(dir, number)?))).collect()
 }
 
 /// The PID in a node's PID file, if that node is running.

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::http::{DemoClient, DemoClientError};
 use super::servers::{MISSPELT_ADDRESS, respond_http};
-use super::{screen, town};
+use super::{output, pstn};
 use crate::limits::REQUEST_TIMEOUT;
 
 const WEBHOOK_PORT: u16 = 8099;
@@ -28,9 +28,9 @@ pub(super) async fn run(api: DemoClient) {
     let users = api.get::<Vec<User>>(ops::user_list::OPERATION.path).await;
     let is_new = users.is_ok_and(|users| users.iter().all(|user| user.name != SUPERVISOR));
     let receiving = async {
-        match TcpListener::bind((town::ADDRESS, WEBHOOK_PORT)).await {
+        match TcpListener::bind((pstn::ADDRESS, WEBHOOK_PORT)).await {
             Ok(listener) => receive_webhook(listener, is_new).await,
-            Err(error) => screen::print_note(&format!("cannot receive the webhook: {error}")),
+            Err(error) => output::print_note(&format!("cannot receive the webhook: {error}")),
         }
     };
     let seeding = async {
@@ -66,7 +66,7 @@ async fn send_messages(api: &DemoClient) {
         "subject": "Your order has shipped",
         "text": "Your door seal will arrive within two working days.",
     });
-    let fax = ops::fax_send().param("to", town::FAX_LOOPBACK).target().to_owned();
+    let fax = ops::fax_send().param("to", pstn::FAX_LOOPBACK).target().to_owned();
     let pdf = include_bytes!("../../../demo/order.pdf");
     for result in
         [api.post::<Value>(ops::interaction_send::OPERATION.path, &email).await, api.upload::<Value>(&fax, pdf).await]
@@ -98,10 +98,10 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     loop {
         sleep(POLL_INTERVAL).await;
         let callers: Vec<AbandonedCaller> = api.get(ops::abandoned_caller_list::OPERATION.path).await.unwrap_or_default();
-        if let Some(caller) = callers.iter().find(|caller| caller.from == town::BUSY_CALLER) {
+        if let Some(caller) = callers.iter().find(|caller| caller.from == pstn::BUSY_CALLER) {
             let command = json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
             api.post::<Value>(ops::command::OPERATION.path, &command).await?;
-            let erasure = json!({ "number": town::ERASED_CALLER, "sure": true });
+            let erasure = json!({ "number": pstn::ERASED_CALLER, "sure": true });
             return api.post::<Value>(ops::customer_erase::OPERATION.path, &erasure).await.map(drop);
         }
     }

@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use super::site::DemoSite;
-use super::{screen, town};
+use super::{output, pstn};
 
 /// The only recipient that the SMTP server rejects.
 pub(super) const MISSPELT_ADDRESS: &str = "anna.meier@example.org";
@@ -35,11 +35,11 @@ enum Server {
 pub(super) async fn start(site: &DemoSite) -> JoinSet<()> {
     let mut servers = JoinSet::new();
     for (server, port) in [(Server::Imap, 1143), (Server::Smtp, 2525), (Server::Crm, 8098)] {
-        let address = SocketAddr::new(town::ADDRESS, port);
+        let address = SocketAddr::new(pstn::ADDRESS, port);
         if site.refers_to(address) {
             match TcpListener::bind(address).await {
                 Ok(listener) => drop(servers.spawn(server.listen(listener))),
-                Err(error) => screen::print_note(&format!("cannot listen on {address}: {error}")),
+                Err(error) => output::print_note(&format!("cannot listen on {address}: {error}")),
             }
         }
     }

@@ -13,10 +13,10 @@ use base64::engine::general_purpose::STANDARD;
 use strowger_api::{Problem, SiteChange, SiteUpload, ops};
 use strowger_model::ids::Extension;
 use strowger_model::site::{Script, Target};
-use strowger_platform::fault::{Exit, OperatorError, code};
+use strowger_platform::operator_error::{Exit, OperatorError, code};
 use strowger_site::{ParsedSite, files, read};
 
-use super::folder::{DemoDir, FILES, MARKER, write_atomic};
+use super::directory::{DemoDir, FILES, MARKER, write_atomic};
 use super::http::{DemoClient, DemoClientError};
 use super::{company, reviews};
 

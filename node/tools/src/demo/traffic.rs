@@ -14,13 +14,13 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::clerk::DemoDesk;
+use super::desk::DemoDesk;
 use super::company::Company;
 use super::http::DemoClient;
 use super::line::{Line, LineSpec, Outcome};
-use super::screen;
+use super::output;
 use super::site::DemoSite;
-use super::town::SimulatedPstn;
+use super::pstn::SimulatedPstn;
 
 /// Extensions that the simulated phones use, if the site has them.
 const SIMULATED_EXTENSIONS: Range<u16> = 1011..1021;
@@ -78,7 +78,7 @@ impl Traffic {
         let desk = pstn.as_ref().map(|_| DemoDesk::new(apis, company));
         let roles = assign_roles(site, phones, pstn.is_some());
         if roles.is_empty() || servers.is_empty() {
-            screen::print_note("no simulated calls: extensions 1011 to 1020 are not configured");
+            output::print_note("no simulated calls: extensions 1011 to 1020 are not configured");
         }
         let mut lines = JoinSet::new();
         if let Some(desk) = &desk {
@@ -175,7 +175,7 @@ async fn run_phone(spec: LineSpec, role: Role, desk: Option<DemoDesk>) {
             Role::Agent(agent) => run_agent(line, &agent, desk).await,
             Role::Caller(numbers, colleagues) => run_caller(line, &numbers, &colleagues).await,
         },
-        Err(error) => screen::print_note(&format!("cannot simulate extension {extension}: {error}")),
+        Err(error) => output::print_note(&format!("cannot simulate extension {extension}: {error}")),
     }
 }
 

@@ -11,7 +11,7 @@ use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
 use strowger_model::cluster::host::DiskStatus;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{clock_offset, descriptors, networks};
 

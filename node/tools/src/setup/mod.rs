@@ -6,18 +6,18 @@
 
 mod checks;
 mod file;
-mod moving;
+mod readdress;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use file::NodeFile;
-pub use moving::{MoveOptions, relocate};
+pub use readdress::{MoveOptions, relocate};
 use strowger_cluster::identity::Identity;
 use strowger_model::cluster::zone;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::ownership::Owner;
 
 const UNIT: &str = "/usr/lib/systemd/system/strowgerd.service";

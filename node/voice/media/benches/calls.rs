@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 
 use load::{GAP, PhoneStream, LossStats, Phones, cpu_time, setting};
 use rtpengine::Rtpengine;
-use strowger_kit::sound::coder::PhoneCodec;
-use strowger_kit::sound::voice::{self, PACKET_SAMPLES, RATE, AudioSource};
+use strowger_kit::audio::codec::PhoneCodec;
+use strowger_kit::audio::source::{self, PACKET_SAMPLES, RATE, AudioSource};
 use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, MediaWorkload, PlayToken,
     Recorder, RecordingKey, Repeat,
@@ -94,7 +94,7 @@ fn mix(engine: &Engine, _: &Recorder, legs: &[LegKey]) -> Result<(), MediaError>
 }
 
 fn play_menu(engine: &Engine, leg: LegKey) -> Result<(), MediaError> {
-    static MENU: LazyLock<Arc<Clip>> = LazyLock::new(|| Arc::new(Clip::from_pcm(voice::announcements().to_vec())));
+    static MENU: LazyLock<Arc<Clip>> = LazyLock::new(|| Arc::new(Clip::from_pcm(source::announcements().to_vec())));
     engine.play(leg, Arc::clone(&MENU), Repeat::Loop, PlayToken(1))
 }
 
@@ -204,7 +204,7 @@ fn print_table(costs: &[Costs], rtpengine_version: Option<String>, calls: u64, r
 
 /// Encodes the speech loop with every codec.
 fn encode_speech() -> Payloads {
-    let speech = AudioSource::Speech(voice::announcements());
+    let speech = AudioSource::Speech(source::announcements());
     let packets = |codec| -> Arc<[Vec<u8>]> {
         let (mut encoder, rate) = (PhoneCodec::new(codec), PhoneCodec::sample_rate(codec));
         let length = PACKET_SAMPLES * rate / RATE;

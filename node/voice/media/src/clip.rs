@@ -5,7 +5,7 @@
 
 use std::sync::OnceLock;
 
-use crate::coder::Encoder;
+use crate::codec::Encoder;
 use crate::decode::{self, ClipError};
 use crate::g711::{self, Law};
 use crate::wav;
@@ -76,7 +76,7 @@ impl Clip {
     pub(crate) fn write_frame(&self, encoder: &mut Encoder, at: usize, out: &mut [u8]) -> usize {
         let law = Law::from_codec(encoder.codec());
         match law.and_then(|law| self.cell(law).get()) {
-            Some(encoded) => crate::coder::copy_payload(encoded.get(at..).unwrap_or_default(), out),
+            Some(encoded) => crate::codec::copy_payload(encoded.get(at..).unwrap_or_default(), out),
             None => {
                 let rest = self.pcm.get(at..).unwrap_or_default();
                 let pairs = out.iter_mut().zip(rest);

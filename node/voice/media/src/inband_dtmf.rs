@@ -11,7 +11,7 @@ use std::array::from_fn;
 use std::f32::consts::TAU;
 use std::time::Instant;
 
-use crate::coder::{self, Decoder, Encoder};
+use crate::codec::{self, Decoder, Encoder};
 use crate::dtmf::ReceivedDigit;
 use crate::limits;
 use crate::rtp::Packet;
@@ -124,7 +124,7 @@ impl InbandDtmfDetector {
         if gap != 0 {
             self.filled = 0;
         }
-        let length = u32::try_from(coder::sample_count(codec, packet.payload)).unwrap_or(0);
+        let length = u32::try_from(codec::sample_count(codec, packet.payload)).unwrap_or(0);
         self.timestamp = Some(packet.timestamp.wrapping_add(length));
         true
     }

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::coder::Decoder;
+use crate::codec::Decoder;
 use crate::concealment::{FADE_IN, RingWriter, is_quiet};
 use crate::limits;
 use crate::noise::NoiseParams;

@@ -3,19 +3,19 @@
 //! The leg makes the decisions; the worker does the I/O. Nothing here blocks, or allocates for an in-order packet.
 
 mod amd;
-mod browser;
+mod webrtc;
 mod credit;
 mod delivery;
 mod dtmf_fallback;
 mod fax;
-mod in_kernel;
+mod offload;
 mod keepalive;
-mod keys;
+mod digits;
 mod modem;
-mod pause;
+mod dtx;
 mod report;
 mod ringback;
-mod secure;
+mod srtp;
 
 use std::net::SocketAddr;
 use std::os::unix::net::UnixDatagram;
@@ -26,12 +26,12 @@ use std::time::{Duration, Instant};
 use strowger_types::srtp::Rollover;
 
 use self::credit::SendCredit;
-use self::in_kernel::KernelOffload;
-pub(crate) use self::in_kernel::OffloadPacket;
-use self::keys::{EventStart, FeatureCodeGuard, InbandDtmf};
-use self::pause::{DtxTracker, PacketContent};
+use self::offload::KernelOffload;
+pub(crate) use self::offload::OffloadPacket;
+use self::digits::{EventStart, FeatureCodeGuard, InbandDtmf};
+use self::dtx::{DtxTracker, PacketContent};
 use crate::clock::{self, RtpClock};
-use crate::coder::{self, Decoder, Encoder};
+use crate::codec::{self, Decoder, Encoder};
 use crate::continuity::Continuity;
 use crate::dtmf::{DigitReceiver, DigitSender};
 use crate::ebpf::KernelRelay;
@@ -522,11 +522,11 @@ impl Leg {
                 self.encoder.relay_fec(packet.payload, body, &mut self.decoder)
             }
             ReceivedPacket::Event(clock_rate, packet) => {
-                let length = coder::copy_payload(packet.payload, body);
+                let length = codec::copy_payload(packet.payload, body);
                 clock::convert_event(body, *clock_rate, media.dtmf_clock_rate);
                 length
             }
-            ReceivedPacket::Fax(bytes) => coder::copy_payload(bytes, body),
+            ReceivedPacket::Fax(bytes) => codec::copy_payload(bytes, body),
         }
     }
 
@@ -737,7 +737,7 @@ fn write_packet(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<us
 /// False for a malformed Opus payload.
 fn is_valid_payload(media: &LegMedia, packet: &Packet<'_>) -> bool {
     let is_opus = media.codec_of(packet.payload_type) == Some(Codec::Opus);
-    !is_opus || packet.payload.is_empty() || coder::sample_count(Codec::Opus, packet.payload) > 0
+    !is_opus || packet.payload.is_empty() || codec::sample_count(Codec::Opus, packet.payload) > 0
 }
 
 /// A stream with a random SSRC and timestamp (RFC 3550 §5.1), whose first sequence number follows `start`.

@@ -42,7 +42,7 @@
 pub mod amd;
 pub mod clip;
 mod clock;
-mod coder;
+mod codec;
 mod command;
 mod concealment;
 mod continuity;
@@ -63,7 +63,7 @@ mod leg;
 pub mod limits;
 mod load;
 #[cfg(test)]
-mod many_keys;
+mod dtmf_loss_tests;
 mod mix;
 mod noise;
 pub mod ogg_opus;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::coder::Encoder;
+use crate::codec::Encoder;
 use crate::ring::AudioRing;
 
 /// Samples of the longest frame that a leg sends (60 ms).

@@ -1,6 +1,6 @@
 //! Splits a clip into frames: once, looped seamlessly, or for a limited time.
 
-use crate::coder::Encoder;
+use crate::codec::Encoder;
 use crate::command::Playback;
 use crate::types::{PlayToken, Repeat};
 

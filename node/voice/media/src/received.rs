@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::coder::{self, Decoder};
+use crate::codec::{self, Decoder};
 use crate::limits;
 use crate::rtp::Packet;
 use crate::types::Codec;
@@ -83,9 +83,9 @@ impl<'a> ReceivedPacket<'a> {
     pub(crate) fn sample_count(&self) -> usize {
         match self {
             Self::Audio(codec, packet) | Self::Tone(codec, packet) | Self::Muted(codec, packet) => {
-                coder::sample_count(*codec, packet.payload)
+                codec::sample_count(*codec, packet.payload)
             }
-            Self::Lost(packet) => coder::sample_count(Codec::Opus, packet.payload),
+            Self::Lost(packet) => codec::sample_count(Codec::Opus, packet.payload),
             Self::ComfortNoise(_) | Self::Event(..) => NOMINAL_SAMPLES,
             Self::Fax(_) => 0,
         }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
-use crate::coder::Decoder;
+use crate::codec::Decoder;
 use crate::concealment::{RingWriter, is_quiet};
 use crate::jitter::JitterBuffer;
 use crate::limits;

@@ -3,7 +3,7 @@
 //! The worker has sole ownership of its legs and never blocks: events go to a bounded queue with a bounded backlog. A
 //! panic aborts the round, not the thread.
 
-mod lanes;
+mod offload;
 mod reordering;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};

@@ -19,7 +19,7 @@ use strowger_model::encoding;
 use strowger_model::ids::{AgentId, CampaignName, NodeId, QueueName, TenantKey, TrunkName};
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{Severity, wall};
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_state::outbound::dialer::next_task_due;
 use tokio::sync::watch;
 use tracing::debug;

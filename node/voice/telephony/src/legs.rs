@@ -12,7 +12,7 @@ mod continued_invite;
 mod declined;
 pub(super) mod dtmf;
 mod early_media;
-mod ending;
+mod teardown;
 mod events;
 mod fast_resume;
 mod fax;
@@ -707,7 +707,7 @@ impl Legs for NodeLegs {
                 if status == 503 {
                     headers.push((HeaderName::RetryAfter, retry_after()));
                 }
-                log_leg_error(leg, sip.reject(status, ending::reason_phrase(cause), &headers));
+                log_leg_error(leg, sip.reject(status, teardown::reason_phrase(cause), &headers));
             }
             Some((Some(sip), false)) => log_leg_error(leg, sip.bye(Some(cause.q850))),
             Some((None, _)) => report_event(&self.shared, leg, ended_event(cause)),

@@ -32,7 +32,7 @@ use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_audio::recording::catalog::Catalog;
 use strowger_audio::recording::replication;
 use strowger_audio::recording::writer::{self, Recordings};
-use strowger_audio::speech::sounds::AudioCache;
+use strowger_audio::speech::cache::AudioCache;
 use strowger_audio::speech::system_prompts::SystemPrompts;
 use strowger_audio::speech::tts::TtsEngine;
 use strowger_cluster::Cluster;

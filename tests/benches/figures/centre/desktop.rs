@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use strowger_tests::api::{ApiResponse, Api};
 use strowger_tests::poll::eventually;
-use strowger_tests::programs::repository;
+use strowger_tests::binaries::repository;
 
 pub const OUTCOME: &str = "resolved";
 const NOTE: &str = "The parcel was due on Monday. Sent the tracking link.";

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::light_talks::{CallLoad, Options, Pair, SIP};
+use strowger_tests::call_load::{CallLoad, Options, Pair, SIP};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Login;
 use strowger_tests::poll::eventually;
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::deb_package::DebPackage;
 use tempfile::TempDir;
 
 use super::desktop::{Desktops, OUTCOME};

@@ -12,8 +12,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::network::Network;
 use strowger_tests::poll::eventually;
-use strowger_tests::programs::{fixture, run};
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::binaries::{fixture, run};
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::usage;
 
 use crate::workload::includes;

@@ -30,7 +30,7 @@ use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
 use strowger_model::site::Site;
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::tally::{StatsCounters, Subject, interval_start_from_key, stats_key};
+use strowger_model::statistics::counters::{StatsCounters, Subject, interval_start_from_key, stats_key};
 use strowger_state::{State, Wake};
 
 pub use self::observed::*;

@@ -6,7 +6,7 @@ use strowger_model::operations::job::{Job, JobChange, JobState, JobStatus};
 use strowger_model::ports::Table;
 use strowger_model::site::Site;
 
-use super::accounts::read_table;
+use super::audit::read_table;
 use super::{site, work};
 use crate::disk::Disk;
 use crate::world::World;

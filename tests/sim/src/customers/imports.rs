@@ -9,8 +9,8 @@ use strowger_model::encoding::decode_row;
 use strowger_model::outbound::task::OptOut;
 use strowger_model::ports::{RowsRead, Table};
 
-use super::accounts::read_table;
-use super::books::Oracle;
+use super::audit::read_table;
+use super::oracle::Oracle;
 use super::{site, work};
 use crate::disk::Disk;
 use crate::site::tenant;

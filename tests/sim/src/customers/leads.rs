@@ -15,7 +15,7 @@ use strowger_model::outbound::task::{CallTask, NewTask, Task};
 use strowger_model::site::{DiallingMode, Retry, Site};
 use strowger_state::State;
 
-use super::books::is_trunk_leg;
+use super::oracle::is_trunk_leg;
 use super::site;
 use crate::carrier::is_refundable;
 use crate::site::tenant;

@@ -18,8 +18,8 @@ use strowger_model::outbound::task::{NewTask, keys, tasks_by_index};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use super::{accounts, imports, leads, site};
-use crate::chance::Rng;
+use super::{audit, imports, leads, site};
+use crate::rng::Rng;
 use crate::operators::change_site;
 use crate::site::tenant;
 use crate::world::{Event, Sim, World};
@@ -149,7 +149,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         95..=98 => Some(edit_profile(world)),
         // Keep the rules stable for a few minutes before each audit, so that segmentation completes and many customer
         // updates follow it.
-        _ if world.now() % accounts::INTERVAL_MS < accounts::INTERVAL_MS / 2 => {
+        _ if world.now() % audit::INTERVAL_MS < audit::INTERVAL_MS / 2 => {
             return change_site(world, state);
         }
         _ => None,

@@ -15,10 +15,10 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::LegId;
 use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{EntryMeta, Machine, Proposal, RowsRead, Table};
-use strowger_model::statistics::tally::{StatsCounters, StatsRow};
+use strowger_model::statistics::counters::{StatsCounters, StatsRow};
 use strowger_state::{SharedState, Wake, WakeSink};
 
-use super::names::IdMap;
+use super::ids::IdMap;
 use crate::disk::Disk;
 
 /// Discards all wake-ups.

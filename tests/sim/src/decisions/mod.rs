@@ -10,7 +10,7 @@
 //! and reports the first difference. If a command's format has changed since the recording, migrate it in [`compare`].
 
 mod decide;
-mod names;
+mod ids;
 
 use std::fmt::Write as _;
 
@@ -50,7 +50,7 @@ fn read_entry(line: &str) -> Option<(EntryMeta, Vec<Proposal>)> {
     let meta = EntryMeta { index: index.parse().ok()?, stamp_ms: stamp.parse().ok()? };
     let proposals = rest.chunks(2).map(|pair| {
         let numbers: Result<Vec<u64>, _> = pair.first()?.split('/').map(str::parse).collect();
-        let command = names::read_hex(pair.get(1)?)?;
+        let command = ids::read_hex(pair.get(1)?)?;
         Some(Proposal { request: request(&numbers.ok()?)?, command })
     });
     Some((meta, proposals.collect::<Option<_>>()?))

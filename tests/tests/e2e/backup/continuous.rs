@@ -12,7 +12,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Policy;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use strowger_tests::seaweedfs::SeaweedFs;
 use strowger_tests::sipp::Sipp;
 use tempfile::TempDir;
@@ -57,9 +57,9 @@ impl Offsite {
 
     /// Restores into the directory `node`.
     pub(crate) fn restore(&self, node: &str, flags: &[&str]) -> (i32, String, String) {
-        let mut command = programs::strowgerd();
+        let mut command = binaries::strowgerd();
         command.envs(self.variables()).arg("restore").args(flags);
-        programs::run(command.arg("--key").arg(self.path("key")).arg("--config").arg(node_file(&self.path(node), 1)))
+        binaries::run(command.arg("--key").arg(self.path("key")).arg("--config").arg(node_file(&self.path(node), 1)))
     }
 
     fn start(&self, node: &str) -> Daemon {
@@ -251,7 +251,7 @@ fn restore_rejects_a_damaged_archive_and_names_the_object() {
         assert_failure(offsite.restore("node", &["--until", time]), &["SW0472"]);
     }
     // Simulates a build whose state machine diverges.
-    let mut other = programs::strowgerd();
+    let mut other = binaries::strowgerd();
     other.env("STROWGER_PANIC_POINT", "command Crm.Import").args([
         "restore",
         "--check",
@@ -260,7 +260,7 @@ fn restore_rejects_a_damaged_archive_and_names_the_object() {
         "--key",
         path_str(&offsite.path("key")),
     ]);
-    assert_failure(programs::run(&mut other), &["SW0471", "state hash"]);
+    assert_failure(binaries::run(&mut other), &["SW0471", "state hash"]);
     let blob = files(&root.join("1/blobs")).remove(0);
     flip_bit(&blob);
     assert_failure(offsite.restore("node", &["--check"]), &["SW0471", &name(&blob)]);
@@ -289,7 +289,7 @@ fn stopped_node_is_backed_up_even_if_its_next_entry_panics() {
     );
 
     // The first entry of a restored node is not applied yet, and cannot be quarantined.
-    let mut backup = programs::strowgerd();
+    let mut backup = binaries::strowgerd();
     backup.env("STROWGER_PANIC_POINT", "command Refounded").args([
         "backup",
         "--data",
@@ -297,7 +297,7 @@ fn stopped_node_is_backed_up_even_if_its_next_entry_panics() {
         "--to",
         path_str(&third),
     ]);
-    assert_contains_all(&assert_success(programs::run(&mut backup)), &["panics", "not in this backup"]);
+    assert_contains_all(&assert_success(binaries::run(&mut backup)), &["panics", "not in this backup"]);
     assert_success(run_subcommand("restore", &node_file(&offsite.path("rescued"), 1), &["--from", path_str(&third), "--without-key"]));
 
     let node = offsite.start("old");

@@ -39,14 +39,14 @@
 //!
 //! `transfers` also covers the 24 variants of transferring a queue call.
 
-mod asked;
+mod consultation;
 mod basic;
-mod house;
-mod makers;
-mod recorded;
-mod refused;
+mod fixture;
+mod softphones;
+mod recording;
+mod failed_transfers;
 mod services;
-mod several;
+mod multi_party;
 mod site;
 mod transfers;
 
@@ -54,7 +54,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
-use self::house::Pbx;
+use self::fixture::Pbx;
 
 /// Flows that run concurrently; low enough for a small machine to keep up with real time.
 const CONCURRENCY: usize = 12;
@@ -101,17 +101,17 @@ fn all_call_flows_pass_on_one_cluster() {
     let pbx = Pbx::start();
     // Flows that wait for a PBX timer start first.
     let flows = [
-        refused::flows(),
+        failed_transfers::flows(),
         basic::flows(),
         services::flows(),
-        asked::flows(),
-        several::flows(),
-        recorded::flows(),
+        consultation::flows(),
+        multi_party::flows(),
+        recording::flows(),
         transfers::flows(),
     ];
     let flows: Vec<Flow> = flows.into_iter().flatten().collect();
     let failed = run_flows(&pbx, &flows);
     assert!(failed.is_empty(), "see above: {failed:#?}");
-    several::check_monitor_latency(&pbx);
+    multi_party::check_monitor_latency(&pbx);
     pbx.assert_clean();
 }

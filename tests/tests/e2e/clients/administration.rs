@@ -2,7 +2,7 @@
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::run;
+use strowger_tests::binaries::run;
 use strowger_tests::sipp::Sipp;
 
 /// The CLI with one token, run in the site's directory against node 1.

@@ -6,12 +6,12 @@ use std::process::Command;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::run_to_completion;
-use strowger_tests::programs::{self, run};
+use strowger_tests::binaries::{self, run};
 
 #[test]
 fn node_with_mismatched_fingerprint_exits_and_raises_an_alarm() {
     let mut cluster = Cluster::start("basic.toml");
-    let (_, printed, _) = run(programs::strowgerd().arg("--version"));
+    let (_, printed, _) = run(binaries::strowgerd().arg("--version"));
     let version = printed.trim().strip_prefix("strowgerd ").expect("a name");
     let build = version.strip_prefix(concat!(env!("CARGO_PKG_VERSION"), "+")).expect("a commit");
     assert_eq!(cluster.command_list(&["node", "list"])[0]["version"], version);
@@ -21,7 +21,7 @@ fn node_with_mismatched_fingerprint_exits_and_raises_an_alarm() {
 
     // Patching a copy saves compiling a second daemon.
     let other = cluster.dir().join("strowgerd");
-    std::fs::copy(programs::path("strowgerd"), &other).expect("writable directory");
+    std::fs::copy(binaries::path("strowgerd"), &other).expect("writable directory");
     let (_, matches, _) = run(Command::new("grep").args(["-aboF", fingerprint]).arg(&other).env("LC_ALL", "C"));
     for (offset, _) in matches.lines().filter_map(|line| line.split_once(':')) {
         let file = std::fs::File::options().write(true).open(&other).expect("our copy");

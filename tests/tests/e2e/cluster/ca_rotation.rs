@@ -7,8 +7,8 @@ use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::binaries;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 use crate::operations::http_proxy::{apply, enter_namespace, shell, run_ok};
 
@@ -28,7 +28,7 @@ fn cli(cluster: &Cluster, line: &str) -> String {
 /// Runs a script as an operator whose login is saved in the cluster's directory.
 fn run(cluster: &Cluster, script: &str) -> (i32, String, String) {
     let dir = cluster.dir();
-    programs::run(shell(&dir, script).env("XDG_CONFIG_HOME", &dir))
+    binaries::run(shell(&dir, script).env("XDG_CONFIG_HOME", &dir))
 }
 
 fn await_success(cluster: &Cluster, script: &str) -> String {

@@ -11,7 +11,7 @@ use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::process::has_exited;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 /// A client's acknowledged writes: extensions imported one at a time.
 struct History<'a> {
@@ -92,7 +92,7 @@ fn build_shim(dir: &Path) -> Option<PathBuf> {
     let library = dir.join("shim.so");
     let mut compile = Command::new("cc");
     compile.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library);
-    compile.arg(programs::fixture("tests/e2e/cluster/disks/shim.c")).arg("-ldl");
+    compile.arg(binaries::fixture("tests/e2e/cluster/disks/shim.c")).arg("-ldl");
     match compile.status() {
         Ok(status) if status.success() => Some(library),
         other => {

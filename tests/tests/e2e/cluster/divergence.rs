@@ -6,7 +6,7 @@ use rocksdb::{DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 /// The key of the queue's stats, without the group and table prefix: tenant, kind, name.
 const STATS_KEY: &[u8] = b"demo\0queue\0main\0";
@@ -79,7 +79,7 @@ fn diverged_node_is_fenced_and_the_others_continue() {
 
     let file = cluster.dir().join(format!("n{victim}/node.toml"));
     let (code, stderr) = eventually(DEADLINE, "the data directory is unlocked", || {
-        let mut command = programs::strowgerd();
+        let mut command = binaries::strowgerd();
         let output = command.arg("run").arg("--config").arg(&file).output();
         let output = output.expect("the binary starts");
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -7,13 +7,13 @@ use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 /// Runs the check. Returns the exit code, the report and stderr.
 fn doctor(dir: &Path) -> (i32, Value, String) {
-    let mut command = programs::strowgerd();
+    let mut command = binaries::strowgerd();
     command.args(["doctor", "--output", "json", "--data"]);
-    let (code, out, err) = programs::run(command.arg(dir));
+    let (code, out, err) = binaries::run(command.arg(dir));
     let report = serde_json::from_str(&out).unwrap_or(Value::Null);
     (code, report, err)
 }
@@ -60,7 +60,7 @@ fn doctor_accepts_intact_data_and_reports_each_corruption() {
     assert_eq!(report["state"]["index"], report["applied"]);
     let (_, second_report, _) = doctor(&dir);
     assert_eq!(report, second_report, "the check is read-only");
-    let plain = programs::run(programs::strowgerd().args(["doctor", "--data"]).arg(&dir));
+    let plain = binaries::run(binaries::strowgerd().args(["doctor", "--data"]).arg(&dir));
     assert!(plain.1.contains("table cdr rows 1 keys "), "{}", plain.1);
     assert!(plain.1.ends_with("fine\n"), "{}", plain.1);
 

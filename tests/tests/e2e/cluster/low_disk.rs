@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::apart::machine::Disk;
+use strowger_tests::netns_cluster::machine::Disk;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::network::Network;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 const SITE: &str = r#"
 cluster = { service_addresses = ["127.0.0.1"] }
@@ -43,9 +43,9 @@ fn audio_is_stored_until_disk_is_critical_then_marked_lost() {
     let node = Daemon::run(&file, 1);
     let api = node.api();
     let cli = |arguments: &[&str]| {
-        let mut command = programs::strowger();
+        let mut command = binaries::strowger();
         command.env("STROWGER_API", api.base()).env("STROWGER_TOKEN_FILE", mount_point.join("data/admin.token"));
-        programs::run(command.current_dir(&dir).args(arguments))
+        binaries::run(command.current_dir(&dir).args(arguments))
     };
     std::fs::write(dir.path().join("site.toml"), SITE).expect("writable");
     let (code, _, err) = cli(&["site", "apply", "site.toml"]);

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, phone_ip, nth_phone_ip, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, nth_phone_ip, service};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// New work must be rejected within this time; `SLACK` allows for a busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);

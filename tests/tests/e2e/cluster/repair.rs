@@ -7,7 +7,7 @@ use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::run_subcommand;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::{customers, programs};
+use strowger_tests::{customers, binaries};
 
 use crate::cluster::damage::{corrupt_sst, data_dir, forge, keys, open, corrupt_bytes};
 use crate::cluster::disks::{wait_for_alarm, wait_declared_down};
@@ -37,7 +37,7 @@ fn import(cluster: &Cluster, count: u64) {
     let file = cluster.dir().join("customers.csv");
     let rows = (1..=count).map(|n| format!("{},Customer {n},+4930{}\n", customers::id(n), customers::number(n)));
     std::fs::write(&file, format!("id,name,number\n{}", rows.collect::<String>())).expect("written");
-    let (code, _, err) = programs::run(cluster.client().args(["customer", "import"]).arg(&file));
+    let (code, _, err) = binaries::run(cluster.client().args(["customer", "import"]).arg(&file));
     assert_eq!(code, 0, "{err}");
 }
 
@@ -48,7 +48,7 @@ fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
     let _ = std::fs::remove_file(cluster.dir().join("admin.token.nodes"));
     let mut command = cluster.client();
     command.args(["--api", &urls.join(","), "customer", "export"]);
-    let (code, out, err) = programs::run(command.arg(cluster.dir().join("export.csv")));
+    let (code, out, err) = binaries::run(command.arg(cluster.dir().join("export.csv")));
     (code, out + &err)
 }
 

@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords};
-use strowger_tests::apart::{NetnsCluster, floating};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords};
+use strowger_tests::netns_cluster::{NetnsCluster, floating};
 use strowger_tests::cluster::node_number;
-use strowger_tests::dice::SeededRng;
+use strowger_tests::rng::SeededRng;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use self::campaign::Campaign;
 use self::centre::Centre;
@@ -88,7 +88,7 @@ struct Upgrade {
 
 /// Upgrades a cluster from the binaries in `old` to those under test.
 fn upgrade(scenario: &Scenario, old: &Path) {
-    let new = programs::dir();
+    let new = binaries::dir();
     let Some(cluster) = NetnsCluster::start_with_binaries(old, NODES, site().text(), &passwords()) else {
         return;
     };
@@ -310,13 +310,13 @@ fn assert_downgrade_refused(cluster: &mut NetnsCluster, node: u8, old: &Path) {
     assert!(code != 0 && code != 124, "{code}: {out}{err}");
     assert!(err.contains("SW0427"), "{err}");
     println!("  old binary: {}", err.trim());
-    cluster.install(node, &programs::dir());
+    cluster.install(node, &binaries::dir());
     cluster.run(node);
 }
 
 /// The canonical path of the daemon in `dir`, as the kernel reports it.
 fn daemon_path(dir: &Path) -> PathBuf {
-    let path = programs::path_in(dir, "strowgerd").canonicalize();
+    let path = binaries::path_in(dir, "strowgerd").canonicalize();
     path.expect("the daemon exists")
 }
 
@@ -348,7 +348,7 @@ fn feature_level(cluster: &NetnsCluster) -> u64 {
 
 /// The feature level of the build under test, read from its source.
 fn source_feature_level() -> u64 {
-    let file = programs::repository().join("cluster/port/src/lib.rs");
+    let file = binaries::repository().join("cluster/port/src/lib.rs");
     let text = std::fs::read_to_string(file).expect("readable source file");
     let line = text.lines().find_map(|line| {
         let rest = line.strip_prefix("pub const FEATURE_LEVEL: u32 = ")?;
@@ -361,7 +361,7 @@ fn source_feature_level() -> u64 {
 #[test]
 fn rolling_restart_loses_no_calls() {
     let scenario = Scenario { calls: 12, callers: 2, waiting: 2, served: 2, leader_first: false, has_two_builds: false };
-    upgrade(&scenario, &programs::dir());
+    upgrade(&scenario, &binaries::dir());
 }
 
 /// Upgrades a cluster from the binaries that `make upgrade` built.

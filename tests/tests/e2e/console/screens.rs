@@ -9,7 +9,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;
@@ -160,7 +160,7 @@ fn console_reattaches_when_its_node_fails() {
     assert_eq!(screen.wait_exit(DEADLINE), Some(0), "q quits the console");
     let mut command = cluster.client();
     command.env("STROWGER_API", &seed).args(["agent", "list"]);
-    let (code, _, err) = programs::run(&mut command);
+    let (code, _, err) = binaries::run(&mut command);
     assert_eq!(code, 0, "the next command uses the cached nodes: {err}");
 }
 

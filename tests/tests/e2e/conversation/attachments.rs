@@ -8,7 +8,7 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use crate::backup::continuous::{Offsite, wait_archived, assert_failure, files, assert_success};
 use crate::backup::snapshot::{flip_bit, invite, path_str};
@@ -105,7 +105,7 @@ fn every_kind_of_backup_restores_attachments() {
     cluster.stop();
     flip_bit(&in_base.path(&file));
     let (code, report, _) =
-        programs::run(programs::strowgerd().args(["doctor", "--data"]).arg(file.with_file_name("data")));
+        binaries::run(binaries::strowgerd().args(["doctor", "--data"]).arg(file.with_file_name("data")));
     assert!(code == 1 && report.contains(&in_base.id), "{report}");
     let incomplete = offsite.path("incomplete");
     assert_failure(run_subcommand("backup", &file, &["--to", path_str(&incomplete)]), &["SW0112", "1 attachments are not included"]);

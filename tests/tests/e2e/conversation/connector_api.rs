@@ -13,7 +13,7 @@ use strowger_tests::api::Api;
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::{manual, programs};
+use strowger_tests::{manual, binaries};
 
 use crate::conversation::email::{configure, await_connector_check, expect_message, field, path, post};
 use crate::operations::http_proxy::{Server, run_ok};
@@ -32,7 +32,7 @@ fn configure_bridge(cluster: &Cluster, bridge: &str) {
 
 #[test]
 fn example_bridge_connects_irc_users() {
-    run_ok(Command::new(programs::repository().join("packaging/setup.sh")).arg("irc"));
+    run_ok(Command::new(binaries::repository().join("packaging/setup.sh")).arg("irc"));
     let cluster = Cluster::start("basic.toml");
     configure_bridge(&cluster, "127.0.0.1:4790");
     requests_are_authenticated_validated_and_deduplicated(&cluster);
@@ -47,7 +47,7 @@ fn example_bridge_connects_irc_users() {
     let _irc = Server::start(&dir, r#"ngircd -n -f "$PWD/ngircd.conf""#, "127.0.0.1:6667");
     let bridge = format!(
         "'{}' --irc 127.0.0.1:6667 --secret-file bridge.secret {}",
-        programs::repository().join("packaging/dist/irc-bridge.py").display(),
+        binaries::repository().join("packaging/dist/irc-bridge.py").display(),
         cluster.ready().api.join(" ")
     );
     let _bridge = Server::start(&dir, &bridge, "127.0.0.1:4790");

@@ -4,7 +4,7 @@ mod bulk;
 mod complaint;
 mod content;
 mod desktop;
-mod existing;
+mod history_import;
 pub mod provider;
 mod recipients;
 mod restore;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 /// An external server process, killed when the test ends.
 struct Process(Child);
@@ -33,7 +33,7 @@ pub(crate) struct Smsc {
 impl Smsc {
     pub(crate) fn start(module: &str) -> Self {
         let mut node = Command::new("node");
-        node.arg(programs::fixture("fixtures/smsc.mjs")).arg(module);
+        node.arg(binaries::fixture("fixtures/smsc.mjs")).arg(module);
         let mut process =
             Process(node.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("Node is installed"));
         let mut line = String::new();
@@ -66,7 +66,7 @@ impl Smsc {
 
 pub(crate) fn install(tool: &str) -> String {
     let (code, out, error) =
-        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg(tool));
+        binaries::run(Command::new(binaries::repository().join("packaging/setup.sh")).arg(tool));
     assert_eq!(code, 0, "{error}");
     out.trim().to_owned()
 }

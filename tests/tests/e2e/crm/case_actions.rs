@@ -23,7 +23,7 @@ static CONFIRMS_ORDERS: AtomicBool = AtomicBool::new(false);
 fn cli(cluster: &Cluster, line: &str) -> String {
     let mut command = cluster.client();
     command.current_dir(cluster.site_dir()).args(shlex::split(line).expect("a command line"));
-    let (code, out, error) = strowger_tests::programs::run(&mut command);
+    let (code, out, error) = strowger_tests::binaries::run(&mut command);
     assert_eq!(code, 0, "{line}: {out}{error}");
     out
 }

@@ -1,13 +1,13 @@
 //! Imports through the CLI, with the stored values read back.
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 /// Imports `text` as `list.csv`, and returns the exit code and all output.
 pub(crate) fn import(cluster: &Cluster, command: &str, text: &str) -> (i32, String) {
     let path = cluster.dir().join("list.csv");
     std::fs::write(&path, text).expect("a temporary directory");
-    let (code, out, err) = programs::run(cluster.client().args(command.split(' ')).arg(path));
+    let (code, out, err) = binaries::run(cluster.client().args(command.split(' ')).arg(path));
     (code, out + &err)
 }
 

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use strowger_tests::customers;
-use strowger_tests::dice::SeededRng;
-use strowger_tests::single::{SingleNode, timed};
+use strowger_tests::rng::SeededRng;
+use strowger_tests::single_node::{SingleNode, timed};
 
 use crate::crm::customers::percentiles;
 

@@ -6,21 +6,21 @@ use std::process::Command;
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::lone::{StandaloneHost, HOST_ADDRESS};
+use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::{manual, programs};
+use strowger_tests::{manual, binaries};
 
 use crate::failover::reinvite::assert_tone;
 
 /// Returns the tools' directory. Call it before the test enters its own network namespace.
 fn install_tools() -> String {
-    let script = programs::repository().join("packaging/dev/api-tools.sh");
+    let script = binaries::repository().join("packaging/dev/api-tools.sh");
     run_ok(&mut Command::new(script))
 }
 
 fn run_ok(command: &mut Command) -> String {
-    let (code, out, err) = programs::run(command);
+    let (code, out, err) = binaries::run(command);
     assert_eq!(code, 0, "{out}\n{err}");
     out.trim().to_owned()
 }
@@ -90,7 +90,7 @@ fn certificate_passes_strict_verification() {
         host.path("data/ca.pem")
     );
     let (code, _, err) = eventually(DEADLINE, "the API port is open", || {
-        let result = programs::run(&mut host.command(&python, &["-c", &script]));
+        let result = binaries::run(&mut host.command(&python, &["-c", &script]));
         (!result.2.contains("ConnectionRefusedError")).then_some(result)
     });
     assert_eq!(code, 0, "{err}");

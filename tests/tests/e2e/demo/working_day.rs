@@ -9,7 +9,7 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use strowger_tests::terminal::Terminal;
 
 use crate::desktop::shift::await_state;
@@ -211,14 +211,14 @@ fn wait_for_softphone_audio(page: &mut Browser) {
 
 /// The CLI with only this user's stored login.
 fn cli(cluster: &Cluster, user: &str, line: &str) -> Command {
-    let mut command = programs::strowger();
+    let mut command = binaries::strowger();
     command.env("XDG_CONFIG_HOME", cluster.dir().join(user)).env("LC_ALL", "C.UTF-8").args(line.split(' '));
     command
 }
 
 /// The output of `NOUN list` as the supervisor; null if the command fails.
 fn list(cluster: &Cluster, noun: &str) -> Value {
-    let (_, out, _) = programs::run(&mut cli(cluster, "sue", &format!("--json {noun} list")));
+    let (_, out, _) = binaries::run(&mut cli(cluster, "sue", &format!("--json {noun} list")));
     serde_json::from_str(&out).unwrap_or_default()
 }
 

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::behind::NetnsHost;
+use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::clock::FakeClock;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use crate::desktop::shift::wait_for_two_way_audio;
 use crate::operations::http_proxy::{Server, apply, enter_namespace, self_signed, shell, run_ok};
@@ -42,7 +42,7 @@ fn certbot(cluster: &Cluster, arguments: &str) -> String {
     );
     let mut command = shell(&cluster.site_dir(), &script);
     command.envs(cluster.client().get_envs().filter_map(|(name, value)| Some((name, value?))));
-    command.env("HOOK", programs::repository().join("packaging/dist/certbot-deploy-hook"));
+    command.env("HOOK", binaries::repository().join("packaging/dist/certbot-deploy-hook"));
     run_ok(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
     fs::read_to_string(cluster.site_dir().join("le/live/pbx.example.com/cert.pem")).expect("issued")
 }
@@ -55,7 +55,7 @@ fn await_served(cluster: &Cluster, certificate: &str) {
                 service.ip()
             );
             eventually(DEADLINE, &script, || {
-                let (_, out, _) = programs::run(&mut shell(&cluster.site_dir(), &script));
+                let (_, out, _) = binaries::run(&mut shell(&cluster.site_dir(), &script));
                 out.contains(certificate).then_some(())
             });
         }
@@ -69,7 +69,7 @@ fn assert_clients_connect(cluster: &Cluster) {
     let script = "curl -sSf --cacert root.pem --resolve pbx.example.com:443:127.0.0.2 -X POST \
         --oauth2-bearer $TOKEN https://pbx.example.com/v1/desk/phone";
     let phone: Value = eventually(DEADLINE, "the softphone's settings", || {
-        serde_json::from_str(&programs::run(shell(&dir, script).env("TOKEN", token.trim())).1).ok()
+        serde_json::from_str(&binaries::run(shell(&dir, script).env("TOKEN", token.trim())).1).ok()
     });
     assert_eq!(phone["servers"], json!(["wss://pbx.example.com:5443"]));
     let ca = cluster.node_file(1).with_file_name("data").join("ca.pem");
@@ -82,7 +82,7 @@ fn assert_bad_uploads_are_refused(cluster: &Cluster) {
         ("le/live/pbx.example.com/cert.pem", "acme.key", "does not match"),
         ("acme.key", "acme.pem", "no PEM certificate"),
     ] {
-        let (code, _, err) = programs::run(cluster.client().current_dir(cluster.site_dir()).args([
+        let (code, _, err) = binaries::run(cluster.client().current_dir(cluster.site_dir()).args([
             "certificate",
             "install",
             certificate,
@@ -165,7 +165,7 @@ fn call_agent_behind_nat(blocks_udp: bool) {
     let Some(chromium) = browser::install() else {
         return;
     };
-    run_ok(std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"));
+    run_ok(std::process::Command::new(binaries::repository().join("packaging/setup.sh")).arg("turn"));
     if !enter_namespace() {
         return;
     }
@@ -184,7 +184,7 @@ fn call_agent_behind_nat(blocks_udp: bool) {
     let _coturn = Server::start(&dir, coturn, "198.51.100.9:3478");
     let home = NetnsHost::behind_nat(IpAddr::from([198, 51, 100, 7])).expect("a namespace");
     let mut page = home.enter(|| {
-        programs::ip("address add 127.0.0.1/8 dev lo").expect("for DevTools");
+        binaries::ip("address add 127.0.0.1/8 dev lo").expect("for DevTools");
         if blocks_udp {
             run_ok(&mut shell(
                 &dir,

@@ -10,7 +10,7 @@
 
 pub mod checks;
 mod clients;
-mod deaths;
+mod node_down;
 mod faults;
 pub mod load;
 mod readers;
@@ -21,14 +21,14 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords};
-use strowger_tests::apart::{NetnsCluster, service};
-use strowger_tests::dice::SeededRng;
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords};
+use strowger_tests::netns_cluster::{NetnsCluster, service};
+use strowger_tests::rng::SeededRng;
 use strowger_tests::network::lock_full_load;
 
 use self::checks::Checks;
 use self::clients::Clients;
-use self::deaths::NodeDownChecker;
+use self::node_down::NodeDownChecker;
 use self::faults::{FaultClass, Expected, Fault};
 use self::load::Load;
 use self::readers::Readers;

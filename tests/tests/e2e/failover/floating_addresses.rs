@@ -8,10 +8,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, floating, phone_ip};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::behind::NetnsHost;
+use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::latency;
 use strowger_tests::phone::message::response_to;

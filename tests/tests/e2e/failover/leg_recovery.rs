@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use strowger_tests::apart::site::{passwords, secret};
-use strowger_tests::apart::{NetnsCluster, phone_ip, service};
+use strowger_tests::netns_cluster::site::{passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::ip;
+use strowger_tests::binaries::ip;
 
 use crate::desktop::shift::{await_state, wait_for_two_way_audio, start_softphone};
 use crate::failover::reinvite::{auto_answer, assert_tone, phone, site};

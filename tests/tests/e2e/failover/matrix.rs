@@ -1,10 +1,10 @@
 //! The failover matrix: every state a call can be in when its node dies, and the expected outcome, with floating
 //! addresses and with re-INVITEs. The test fails if the API has a call state that no case covers.
 
-mod holding;
+mod hold;
 mod menu;
-mod passing;
-mod several;
+mod transfer;
+mod multi_party;
 mod site;
 
 use std::collections::BTreeSet;
@@ -13,8 +13,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::site::{FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, floating, phone_ip, service};
+use strowger_tests::netns_cluster::site::{FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, service};
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -85,8 +85,8 @@ const SHORT_LIVED_CASES: usize = 3;
 fn cases() -> impl Iterator<Item = &'static Case> {
     let all: &'static [Case] = &CASES;
     let (slow, others) = all.split_at(SLOW_CASES);
-    let slow = slow.iter().chain(&passing::CASES);
-    slow.chain(&several::CASES).chain(&menu::CASES).chain(others)
+    let slow = slow.iter().chain(&transfer::CASES);
+    slow.chain(&multi_party::CASES).chain(&menu::CASES).chain(others)
 }
 
 const CASES: [Case; 18] = [

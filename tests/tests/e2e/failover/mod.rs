@@ -10,6 +10,6 @@ pub(crate) mod node_kill;
 mod power_loss;
 mod reconnect;
 pub(crate) mod reinvite;
-mod takeover;
+mod call_states;
 mod two_sites;
 mod unresponsive_phones;

@@ -4,14 +4,14 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, phone_ip, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::cluster::node_number;
 use strowger_tests::name_server::NameServer;
 use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::ip;
+use strowger_tests::binaries::ip;
 
 const CARRIER: u8 = 1;
 const PHONES: u8 = 2;

@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, phone_ip, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 const DEVICE_PORT: u16 = 6_060;
 /// A pause of this length must not get a node declared down.

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::apart::{NetnsCluster, phone_ip, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// The port of the device that answers all calls to extensions 3001 and up.
 const DEVICE_PORT: u16 = 6_060;

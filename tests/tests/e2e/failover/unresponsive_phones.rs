@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::site::passwords;
-use strowger_tests::apart::{NetnsCluster, service};
+use strowger_tests::netns_cluster::site::passwords;
+use strowger_tests::netns_cluster::{NetnsCluster, service};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::{Call, ReinvitePolicy, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};

@@ -12,7 +12,7 @@ use strowger_tests::bot::{Bot, incoming};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -272,7 +272,7 @@ fn streams_reconnect_with_the_same_call_id() {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn pipecat_bot_works_over_wss_through_a_proxy() {
-    let python = run_ok(Command::new(programs::repository().join("packaging/setup.sh")).arg("pipecat"));
+    let python = run_ok(Command::new(binaries::repository().join("packaging/setup.sh")).arg("pipecat"));
     assert!(enter_namespace());
     let mut fixture = Fixture::start(
         3,
@@ -282,9 +282,9 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
             ("STROWGER__PROXY__PASSWORD_FILE", "DIR/bot.secret"),
         ],
     );
-    programs::ip("address add 192.0.2.80/32 dev lo").expect("the test's own namespace");
+    binaries::ip("address add 192.0.2.80/32 dev lo").expect("the test's own namespace");
     let dir = fixture.cluster.site_dir();
-    let script = format!("'{}' '{}'", python.trim(), programs::fixture("fixtures/pipecat-bot.py").display());
+    let script = format!("'{}' '{}'", python.trim(), binaries::fixture("fixtures/pipecat-bot.py").display());
     let _bot = Server::start(&dir, &script, "192.0.2.80:443");
     fixture.configure(&format!("url = 'wss://192.0.2.80/ws'\n{LONG_TIMEOUTS}{TLS}"));
     fixture.assert_fallback(&fixture.call(), "was unreachable");

@@ -10,7 +10,7 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::{manual, programs, tone};
+use strowger_tests::{manual, binaries, tone};
 
 /// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -141,7 +141,7 @@ impl SqlConnector {
     fn command(&self, args: &str) -> Command {
         // Debian's Python has the database drivers.
         let mut command = Command::new("/usr/bin/python3");
-        command.arg(programs::repository().join("packaging/dist/sql/strowger-sql"));
+        command.arg(binaries::repository().join("packaging/dist/sql/strowger-sql"));
         let args = args.replace("/etc/strowger/", &self.dir);
         command.args(args.split_whitespace());
         command
@@ -149,7 +149,7 @@ impl SqlConnector {
 
     /// Reruns the command until it prints `expected`, since a database may still be starting.
     fn wait_for_output(&self, args: &str, expected: &str) {
-        let run = || programs::run(&mut self.command(args));
+        let run = || binaries::run(&mut self.command(args));
         let output = poll_until(DEADLINE, || Some(run().1).filter(|out| out.contains(expected)));
         let output = output.unwrap_or_else(|| panic!("strowger-sql {args}: {:?}", run()));
         println!("strowger-sql {args}\n{output}");

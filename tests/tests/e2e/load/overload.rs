@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::cores::AffinityGuard;
+use strowger_tests::affinity::AffinityGuard;
 use strowger_tests::phone::Phone;
 use strowger_tests::sipp::{ResponseTime, Running, Sipp};
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// The first half of the extensions calls the second half.
 const EXTENSIONS: usize = 1_000;

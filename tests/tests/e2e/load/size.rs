@@ -4,7 +4,7 @@
 //! A run fails if anything is lost or leaked. It does not check latencies, which depend on the machine that the phones
 //! share with the nodes. All sizes can be set in the environment.
 
-mod crowd;
+mod sipp_pool;
 mod nodes;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,11 +14,11 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::light_talks::{CallLoad, Pair};
+use strowger_tests::call_load::{CallLoad, Pair};
 use strowger_tests::phone::Login;
 use strowger_tests::sipp::{Sipp, authentication};
 
-use self::crowd::SippPool;
+use self::sipp_pool::SippPool;
 use self::nodes::Nodes;
 
 const PHASES: u32 = 10;

@@ -5,21 +5,21 @@ use std::process::Stdio;
 
 use serde_json::Value;
 use strowger_tests::clock::FakeClock;
-use strowger_tests::lone::{StandaloneHost, HOST_ADDRESS};
+use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 const FORTY_DAYS_H: usize = 40 * 24;
 
 /// Runs the CLI over HTTPS, optionally with a fake clock.
 fn run_cli(host: &StandaloneHost, clock: Option<&FakeClock>, args: &[&str]) -> (i32, String, String) {
-    let mut command = host.command(&programs::path("strowger"), args);
+    let mut command = host.command(&binaries::path("strowger"), args);
     command
         .env("STROWGER_API", format!("https://{HOST_ADDRESS}:8080"))
         .env("STROWGER_TOKEN_FILE", host.path("data/admin.token"))
         .env("STROWGER_CA_FILE", host.path("data/ca.pem"))
         .envs(clock.map(FakeClock::environment).into_iter().flatten());
-    programs::run(&mut command)
+    binaries::run(&mut command)
 }
 
 /// The expiry time of the node's certificate.
@@ -32,7 +32,7 @@ fn certificate_expiry(host: &StandaloneHost, clock: Option<&FakeClock>) -> Optio
 /// Established client connections to the node: both endpoints, without the queue sizes.
 fn connections(host: &StandaloneHost) -> String {
     let args = ["-tnH", "state", "established", "dport", "=", ":8080"];
-    let lines = programs::run(&mut host.command(Path::new("ss"), &args)).1;
+    let lines = binaries::run(&mut host.command(Path::new("ss"), &args)).1;
     let endpoints = |line: &str| line.split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
     lines.lines().map(endpoints).collect::<Vec<_>>().join("\n")
 }
@@ -51,7 +51,7 @@ fn certificate_renewal_keeps_open_connections() {
     let first = eventually(DEADLINE, "the node reports its certificate expiry", || certificate_expiry(&host, None));
     println!("the certificate expires at {first}");
     let follow = ["events", "--output", "json"];
-    let mut follower = host.command(&programs::path("strowger"), &follow);
+    let mut follower = host.command(&binaries::path("strowger"), &follow);
     let mut follower = follower
         .env("STROWGER_API", format!("https://{HOST_ADDRESS}:8080"))
         .env("STROWGER_TOKEN_FILE", host.path("data/admin.token"))

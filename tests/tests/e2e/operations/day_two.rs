@@ -189,8 +189,8 @@ fn cdrs_can_be_paged_filtered_and_exported() {
 
 #[test]
 fn every_trunk_preset_gives_a_valid_site() {
-    let node = strowger_tests::single::SingleNode::bootstrap("");
-    let run = |args: &[&str]| strowger_tests::programs::run(node.client(args).current_dir(node.node_dir()));
+    let node = strowger_tests::single_node::SingleNode::bootstrap("");
+    let run = |args: &[&str]| strowger_tests::binaries::run(node.client(args).current_dir(node.node_dir()));
     std::fs::write(node.node_dir().join("carrier.secret"), "a long password").expect("writable");
     let site_new =
         ["site", "new", "--force", "--country", "DE", "--number", "+4930123450", "--address", "127.0.0.1", "--trunk"];

@@ -8,7 +8,7 @@ use std::process::{Child, Command};
 use nix::sched::{CloneFlags, unshare};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::{self, ip};
+use strowger_tests::binaries::{self, ip};
 
 /// A server process, killed when dropped.
 pub(crate) struct Server(Child, PathBuf);
@@ -39,14 +39,14 @@ impl Drop for Server {
 
 /// A shell in `dir`, without the host's proxy and CA settings.
 pub(crate) fn shell(dir: &Path, script: &str) -> Command {
-    let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", programs::dir().display());
+    let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", binaries::dir().display());
     let mut command = Command::new("/bin/sh");
     command.args(["-ec", script]).current_dir(dir).env_clear().env("PATH", path).env("HOME", dir);
     command
 }
 
 pub(crate) fn run_ok(command: &mut Command) -> String {
-    let (code, out, err) = programs::run(command);
+    let (code, out, err) = binaries::run(command);
     assert_eq!(code, 0, "{command:?}: {out}{err}");
     out
 }
@@ -112,7 +112,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
             ip(&format!("address add 192.0.2.{host}/32 dev lo")).expect("our namespace");
         }
         let environment = prepare(dir);
-        let services = format!("python3 '{}'", programs::fixture("company/services.py").display());
+        let services = format!("python3 '{}'", binaries::fixture("company/services.py").display());
         servers = Some((
             Server::start(dir, "tinyproxy -d -c proxy.conf", "127.0.0.1:3128"),
             Server::start(dir, &services, "192.0.2.80:443"),
@@ -170,7 +170,7 @@ fn sql_connector_reads_an_idle_wal_database_on_a_read_only_mount() {
         python3 -c "import sqlite3; c = sqlite3.connect('db/a'); c.executescript('PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 4711 AS n'); c.close()"
         printf '[strowger-sql]\nlisten=127.0.0.1:4780\nsecret_file=secret\n[t]\nsqlite=db/a\nquery=SELECT n FROM t WHERE {key}\n' >sql.ini
         unshare -m sh -ec 'mount --bind -o ro db db; "$CONNECTOR" sql.ini t 1'"#;
-    let connector = programs::repository().join("packaging/dist/sql/strowger-sql");
+    let connector = binaries::repository().join("packaging/dist/sql/strowger-sql");
     let row = run_ok(shell(dir.path(), script).env("CONNECTOR", connector));
     assert!(row.contains("4711"), "{row}");
 }

@@ -6,7 +6,7 @@ mod bad_input;
 mod certificate_renewal;
 mod day_two;
 pub(crate) mod http_proxy;
-mod mistakes;
+mod operator_errors;
 mod monitoring;
 pub(crate) mod provider_faults;
 mod routine;

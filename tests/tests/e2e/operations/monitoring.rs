@@ -10,8 +10,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::manual;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::binaries;
+use strowger_tests::deb_package::DebPackage;
 
 /// Prometheus listen address.
 const PROMETHEUS: &str = "127.0.0.90:9090";
@@ -55,13 +55,13 @@ fn prometheus_accepts_config_and_dashboard_has_data() {
     };
     let cluster = Cluster::start("customers.toml");
     let dir = tempfile::tempdir().expect("temp dir");
-    let files = programs::repository().join("packaging/dist/monitoring");
+    let files = binaries::repository().join("packaging/dist/monitoring");
     let promtool = |args: &[&str], input: &str| {
         let stdin = dir.path().join("input");
         std::fs::write(&stdin, input).expect("writable directory");
         let mut command = package.command("usr/bin/promtool");
         let stdin = File::open(stdin).expect("just written");
-        let (code, out, err) = programs::run(command.args(args).stdin(stdin));
+        let (code, out, err) = binaries::run(command.args(args).stdin(stdin));
         println!("promtool {}: {out}{err}", args.join(" "));
         assert_eq!(code, 0, "{args:?}");
     };

@@ -10,7 +10,7 @@ use strowger_media::amd::{AmdDetector, AmdPhase, AmdResult};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::deb_package::DebPackage;
 
 use crate::outbound::agentless::{run, wait_for_task};
 

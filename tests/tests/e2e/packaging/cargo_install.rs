@@ -4,13 +4,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use strowger_tests::apart::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
 use strowger_tests::daemon::Daemon;
 use strowger_tests::manual::{blocks, page};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::repository;
+use strowger_tests::binaries::repository;
 
 use crate::operations::http_proxy::run_ok;
 

@@ -1,7 +1,7 @@
 //! Building, packaging and installing.
 
 mod cargo_install;
-mod machines;
+mod fresh_install;
 mod package;
 mod setup;
 mod standalone;

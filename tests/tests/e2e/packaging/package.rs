@@ -11,10 +11,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use strowger_tests::cluster::parse_ready;
 use strowger_tests::daemon::Daemon;
-use strowger_tests::lone::{StandaloneHost, HOST_ADDRESS};
+use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::{self, repository, run};
+use strowger_tests::binaries::{self, repository, run};
 
 /// The directory for daily backups.
 const BACKUP_DIR: &str = "/var/backups/strowger";
@@ -51,7 +51,7 @@ fn run_ok(command: &mut Command) -> String {
 /// Builds the package and the tarball, and unpacks each into its own directory.
 fn unpack(dir: &Path) -> [PathBuf; 2] {
     let mut build = Command::new(repository().join("packaging/build/package.sh"));
-    build.arg(programs::dir()).arg(dir).arg("none");
+    build.arg(binaries::dir()).arg(dir).arg("none");
     let paths = run_ok(&mut build);
     let paths: Vec<&str> = paths.lines().collect();
     let [package, tarball] = paths[..] else {

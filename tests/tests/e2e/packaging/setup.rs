@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use strowger_tests::poll::poll_until;
-use strowger_tests::programs::{repository, run};
+use strowger_tests::binaries::{repository, run};
 
 fn setup(arguments: &[&str]) -> Command {
     let mut command = Command::new(repository().join("packaging/setup.sh"));

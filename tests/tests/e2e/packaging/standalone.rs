@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use strowger_tests::programs::{repository, run};
+use strowger_tests::binaries::{repository, run};
 
 /// The direct dependencies of our crates in a build, as `NAME VERSION` and `NAME VERSION/FEATURE`.
 fn features(selection: &str) -> BTreeSet<String> {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
-use strowger_tests::phone::lamp::{BlfPhone, BlfState, attribute, blf_state};
+use strowger_tests::phone::blf::{BlfPhone, BlfState, attribute, blf_state};
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};

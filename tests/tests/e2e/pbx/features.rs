@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
-use strowger_tests::phone::lamp::{BlfPhone, BlfState};
+use strowger_tests::phone::blf::{BlfPhone, BlfState};
 use strowger_tests::phone::{Call, Login, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 

@@ -2,7 +2,7 @@
 
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Login;
-use strowger_tests::phone::lamp::{BlfPhone, BlfState};
+use strowger_tests::phone::blf::{BlfPhone, BlfState};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::media::mixes::{assert_mix_minus, assert_only_tones};

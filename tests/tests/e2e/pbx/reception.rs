@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::phone::lamp::BlfState;
+use strowger_tests::phone::blf::BlfState;
 use strowger_tests::poll::DEADLINE;
 
 use self::office::Office;

@@ -7,7 +7,7 @@ mod staffing;
 use std::process::Command;
 
 use serde_json::Value;
-use strowger_tests::programs::{run, strowger};
+use strowger_tests::binaries::{run, strowger};
 
 /// Runs a command line in which `in.csv` has this content.
 fn run_with_csv(mut command: Command, line: &str, content: &str) -> (i32, String, String) {

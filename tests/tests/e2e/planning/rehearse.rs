@@ -1,7 +1,7 @@
 //! `strowgerd rehearse`, against computed outcomes and Erlang A.
 
 use serde_json::{Value, json};
-use strowger_tests::programs::run;
+use strowger_tests::binaries::run;
 use strowger_tests::rehearsal::{Rehearsal, estimate};
 
 const SITE: &str = include_str!("../../../sites/rehearsal.toml");

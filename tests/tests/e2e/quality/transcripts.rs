@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, GREETING_HZ};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::{programs, tone};
+use strowger_tests::{binaries, tone};
 
 const CALLER: &str = "+4930555001";
 const SITE: &str = r#"
@@ -166,7 +166,7 @@ fn training_call_is_recorded_and_scored_without_a_cdr() {
 #[ignore = "make test-long PART=interop"]
 fn whisper_transcribes_a_call() {
     let (code, prefix, error) =
-        programs::run(Command::new(programs::repository().join("packaging/setup.sh")).arg("whisper"));
+        binaries::run(Command::new(binaries::repository().join("packaging/setup.sh")).arg("whisper"));
     assert_eq!(code, 0, "{error}");
     let (cluster, trainee) = start(1, "Good morning. I would like to speak to the manager about my order.");
     run(&cluster, "training call a1 late");

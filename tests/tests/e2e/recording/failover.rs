@@ -13,7 +13,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::talks::ConcurrentCalls;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::tone::{self, RATE};
 
 /// Replication starts a few seconds after a call ends, and is slow.

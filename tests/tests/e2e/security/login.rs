@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use ureq::http::{Request, Response};
 
 const PASSWORD: &str = "violet 电车 ladder";
@@ -79,7 +79,7 @@ fn invitation_secret(link: &str) -> &str {
 }
 
 fn stdout(command: &mut Command) -> String {
-    let (code, out, err) = programs::run(command);
+    let (code, out, err) = binaries::run(command);
     assert_eq!(code, 0, "{command:?}: {err}");
     out.trim().to_owned()
 }
@@ -168,7 +168,7 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
     assert_eq!(other.outcome(&node1, "POST /v1/login", login(PASSWORD, None)), "SW0751");
 
     let as_sue = |arguments: &[&str]| {
-        let mut command = programs::strowger();
+        let mut command = binaries::strowger();
         command.env("XDG_CONFIG_HOME", cluster.dir().join("sue")).args(arguments);
         command
     };
@@ -176,7 +176,7 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
     let mut child = as_sue(&["login", &node1, "--user", "sue"]).stdin(Stdio::piped()).spawn().expect("the CLI starts");
     writeln!(child.stdin.take().expect("a pipe"), "{PASSWORD}\n{code}").expect("writable stdin");
     assert!(child.wait().expect("the CLI exits").success());
-    let (_, _, refusal) = programs::run(&mut as_sue(&["token", "list"]));
+    let (_, _, refusal) = binaries::run(&mut as_sue(&["token", "list"]));
     assert!(refusal.contains("sue with role supervisor"), "{refusal}");
     stdout(&mut as_sue(&["logout"]));
     assert_eq!(cluster.command_list(&["user", "list"])[0]["sessions"], 1);
@@ -221,7 +221,7 @@ fn hot_desking_signs_in_on_any_phone_without_recording_the_pin() {
     assert_eq!(amy.outcome(&node1, "POST /v1/commands", dial("1004")), "ok");
 
     // The directory holds the Raft logs, CDRs, events and log files of all nodes.
-    let files_with = |text| programs::run(Command::new("grep").args(["-rlF", text]).arg(cluster.dir())).1;
+    let files_with = |text| binaries::run(Command::new("grep").args(["-rlF", text]).arg(cluster.dir())).1;
     assert_ne!(files_with("call.pin_refused"), "");
     assert_eq!(files_with(PIN) + &files_with(PASSWORD), "");
 }

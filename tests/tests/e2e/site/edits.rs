@@ -6,7 +6,7 @@ use serde_json::json;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use strowger_tests::terminal::Terminal;
 
 fn run(cluster: &Cluster, line: &str) -> String {
@@ -31,7 +31,7 @@ fn concurrent_edits_merge_and_stale_applies_are_refused() {
             let mut command = cluster.client();
             command.env("STROWGER_API", cluster.api(n % 3 + 1).base());
             command.args(["agent", "add", &format!("{prefix}{n}")]).args(options);
-            std::thread::spawn(move || programs::run(&mut command).0)
+            std::thread::spawn(move || binaries::run(&mut command).0)
         });
         let threads: Vec<_> = threads.collect();
         let mut codes: Vec<i32> = threads.into_iter().map(|handle| handle.join().expect("an exit code")).collect();

@@ -5,7 +5,7 @@ use serde_json::json;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FROM public.names";
 const DASHBOARD: &str = "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
@@ -31,7 +31,7 @@ fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
     eventually(DEADLINE, &arguments.join(" "), || {
         let mut client = cluster.client();
         client.args(["--api", cluster.api(node).base()]).args(arguments);
-        (programs::run(&mut client).0 == 0).then_some(())
+        (binaries::run(&mut client).0 == 0).then_some(())
     });
 }
 

@@ -8,8 +8,8 @@ use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::binaries;
+use strowger_tests::deb_package::DebPackage;
 
 use crate::failover::reinvite::assert_tone;
 
@@ -67,7 +67,7 @@ struct Page(String);
 
 impl Page {
     fn read() -> Self {
-        let path = programs::repository().join("docs/operators/legacy-pbx.md");
+        let path = binaries::repository().join("docs/operators/legacy-pbx.md");
         let mut text = std::fs::read_to_string(path).expect("readable page");
         for (documented, actual) in ADDRESS_MAP {
             text = text.replace(documented, actual);

@@ -7,8 +7,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::fixture;
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::binaries::fixture;
+use strowger_tests::deb_package::DebPackage;
 
 use crate::failover::reinvite::{auto_answer, assert_tone};
 use crate::trunk::carrier_interop::{account, wait_for_output, start};

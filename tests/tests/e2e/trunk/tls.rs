@@ -1,7 +1,7 @@
 //! Trunks to Asterisk and Kamailio over mutual TLS with SRTP, whichever side connects. A test phone sits behind
 //! Asterisk and baresip behind Kamailio. They call each other, and the call survives the failure of its node.
 
-mod all_makers;
+mod all_vendors;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -15,7 +15,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::deb_package::DebPackage;
 use tempfile::TempDir;
 
 use crate::failover::reinvite::{auto_answer, assert_tone};

@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::phone::lamp::BlfPhone;
+use strowger_tests::phone::blf::BlfPhone;
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};

@@ -13,7 +13,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_state::statistics::QueueContact;
 
 use crate::Engine;

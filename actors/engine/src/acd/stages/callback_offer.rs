@@ -12,7 +12,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 
 use crate::Engine;
 use crate::acd::offer::{is_device_failure, rejection_cause};

@@ -12,7 +12,7 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::Target;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 
 use crate::Engine;
 use crate::acd::offer::rejection_cause;

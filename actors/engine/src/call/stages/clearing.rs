@@ -18,7 +18,7 @@ use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::pbx::transfer::HandlingPeriod;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::AuditRow;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_state::State;
 use strowger_state::statistics::QueueContact;
 use strowger_state::store::truncate_for_audit;

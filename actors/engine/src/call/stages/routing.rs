@@ -24,7 +24,7 @@ use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
 use strowger_model::pbx::forwarding::ForwardWhen;
 use strowger_model::pbx::ring_group::GroupRing;
 use strowger_model::site::{GroupMember, RingOrder, Script, Target};
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::call::parties::lookup_number;
 use strowger_state::statistics::QueueContact;

@@ -11,7 +11,7 @@ use strowger_model::call::stage::{RetrievalStep, Stage, VoiceCapture, VoicemailR
 use strowger_model::call::{Cause, DesiredLegState, Disposition};
 use strowger_model::ids::{CallId, Extension, MailboxName, TenantKey};
 use strowger_model::limits;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Script;
 use strowger_model::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailRow};
 use strowger_model::voicemail::prompts::VoicemailPrompt;

@@ -12,7 +12,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{CallbackOrder, Site};
 use strowger_state::State;
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{World, answered};
 use crate::rows::Replica;
 use crate::site::{address, site, tenant};

@@ -10,7 +10,7 @@ mod dispatch;
 mod expected_wait;
 mod fairness;
 mod hold;
-mod loans;
+mod temporary_assignments;
 mod membership;
 mod monitoring;
 mod outage;

@@ -15,7 +15,7 @@ use strowger_model::command::Action;
 use strowger_model::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_model::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as SiteStrategy, Target};
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{World, agent_spec, site};
 use crate::rows::Replica;
 

@@ -3,10 +3,10 @@
 use proptest::prelude::*;
 use strowger_model::ids::{AgentId, BlobId, CallId};
 use strowger_model::site::{Site, TierSpec};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 
 use crate::crm::customers::{LEE, profile, put};
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{World, site, tenant};
 
 /// After this wait, a caller can no longer be overtaken.

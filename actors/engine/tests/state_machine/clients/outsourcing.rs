@@ -6,7 +6,7 @@ use strowger_model::ids::{AgentId, CallId, ClientName, NodeId, QueueName, Webhoo
 use strowger_model::limits::{DAY_MS, FCR_WINDOW_MS};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::site::{ClientSpec, Site, WebhookSpec};
-use strowger_model::statistics::tally::{StatsEvent, Subject};
+use strowger_model::statistics::counters::{StatsEvent, Subject};
 
 use crate::harness::{World, expect_rejection, site, tenant};
 

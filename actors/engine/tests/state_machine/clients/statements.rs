@@ -10,7 +10,7 @@ use strowger_model::statistics::counted::CountedEvent;
 use strowger_model::statistics::statement::{
     BillingTerms, Statement, StatementBuilder, StatementEntry, StatementStat, StatementRow, statement_key,
 };
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, site, tenant};

@@ -4,7 +4,7 @@ use strowger_model::command::{Action, Command, Rejection, Reply};
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::NodeId;
 use strowger_model::ports::{Machine, RowsRead, Table};
-use strowger_model::statistics::tally::{StatsRow, Subject, stats_key};
+use strowger_model::statistics::counters::{StatsRow, Subject, stats_key};
 
 use crate::harness::{World, queue_key, expect_rejection, tenant};
 use crate::rows::{Replica, MemRows};

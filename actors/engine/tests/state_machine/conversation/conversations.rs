@@ -20,7 +20,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::{AccountId, InteractionId};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, site, tenant};

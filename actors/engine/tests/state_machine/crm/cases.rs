@@ -15,7 +15,7 @@ use strowger_model::ids::{AgentId, CallId, CaseId, CustomerId};
 use strowger_model::limits::{CASE_BATCH, DAY_MS, NOTE_BYTES};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{OutcomeRule, SegmentSpec, Site};
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 
 use crate::crm::customers::{LEE, crm, profile, put, rows_of};

@@ -15,7 +15,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::ports::{Machine, RowsRead, Table};
 use strowger_model::site::SyncSpec;
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{World, address, caller, expect_rejection, tenant};
 use crate::rows::{Replica, MemRows};
 use crate::site::site;

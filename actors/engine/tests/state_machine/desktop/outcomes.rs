@@ -10,7 +10,7 @@ use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::{AuditRow, Author};
 use strowger_model::site::{AgentScriptChoice, AgentScriptSpec, AgentScriptStep, OutcomeRule};
-use strowger_model::statistics::tally::{StatsEvent, Subject, interval_start};
+use strowger_model::statistics::counters::{StatsEvent, Subject, interval_start};
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, expect_rejection, site, tenant};

@@ -27,7 +27,7 @@ use strowger_model::site::{
 };
 use strowger_model::time::TimeMs;
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{START_MS, Phone, World, address, answered, ended, held, site};
 use crate::rows::Replica;
 use crate::statistics::sums::check;

@@ -4,7 +4,7 @@ use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::NodeId;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::condition::{NodeAlarm, Severity};
+use strowger_model::operations::node_alarm::{NodeAlarm, Severity};
 use strowger_model::time::TimeMs;
 
 use crate::harness::World;

@@ -10,7 +10,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::operations::condition::{MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm, Severity};
+use strowger_model::operations::node_alarm::{MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm, Severity};
 use strowger_model::outbound::recipient::TaskData;
 use strowger_model::outbound::response::{ResponseCounts, SurveyStatus};
 use strowger_model::outbound::task::{NewTask, TaskState};

@@ -5,6 +5,6 @@ mod dial_results;
 mod dialer;
 mod lead_lists;
 mod shared_agents;
-mod task_rings;
-mod task_talks;
+mod agent_leg;
+mod task_outcomes;
 pub(crate) mod tasks;

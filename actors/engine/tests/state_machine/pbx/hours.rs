@@ -7,7 +7,7 @@ use strowger_model::ids::{Extension, HoursName, QueueName};
 use strowger_model::ivr::speech::{Announcement, Language};
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_model::site::{AfterHoursAction, Site, Target};
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::harness::{START_MS, World, expect_rejection};

@@ -13,7 +13,7 @@ use strowger_model::security::spending::{Limit, Payer, SpendingRow};
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};
 use strowger_model::time::TimeMs;
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{Phone, World, caller, redirected, expect_rejection};
 use crate::pbx::transfer::{refer, establish_call};
 use crate::site::{address, site, tenant};

@@ -6,5 +6,5 @@ mod encryption;
 mod forged_calls;
 mod guests;
 mod limits;
-mod tenures;
+mod ownership;
 mod users;

@@ -16,7 +16,7 @@ use strowger_model::quality::scorecard::SamplingRule;
 use strowger_model::quality::store::reviews_of;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::{CampaignSpec, ClientSpec, OutcomeRule, RecordRule, Site, TranscriptionSpec};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::transcript::TranscriptRow;
 
 use crate::call::join;

@@ -4,7 +4,7 @@ use strowger_model::call::Cause;
 use strowger_model::command::Action;
 use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::pbx::parking::ParkSpec;
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 
 use crate::call::join::attended_transfer;
 use crate::harness::{START_MS, World, agent_key, held, queue_key, site};

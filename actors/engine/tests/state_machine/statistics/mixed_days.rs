@@ -9,7 +9,7 @@ use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::{Action, Reply};
 use strowger_model::ids::{BlobId, CallId};
 use strowger_model::site::PricedUnit;
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 
 use crate::clients::statements;
 use crate::harness::{World, agent_key, tenant};

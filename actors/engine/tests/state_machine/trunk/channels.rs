@@ -10,7 +10,7 @@ use strowger_model::limits;
 use strowger_model::site::{CallerId, RouteSpec, Site, TrunkSpec, WeightedEntry};
 use strowger_state::State;
 
-use crate::effort::cases;
+use crate::proptest_config::cases;
 use crate::harness::{Phone, World, answered, ended, no_response, site, tenant};
 use crate::rows::Replica;
 

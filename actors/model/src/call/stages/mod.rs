@@ -1,7 +1,7 @@
 //! The audio and call state of each stage. The engine has their event handlers.
 
 mod announcement;
-mod arriving;
+mod awaiting_ack;
 mod bridged;
 pub mod clearing;
 mod error_tone;

@@ -26,7 +26,7 @@ mod number;
 mod parse;
 #[cfg(test)]
 mod tests;
-mod uses;
+mod references;
 mod value;
 
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ pub use self::date::{Date, Span, ZonedClock};
 use self::eval::Evaluator;
 pub use self::explain::ExplanationLine;
 pub use self::number::Number;
-pub use self::uses::FormulaRefs;
+pub use self::references::FormulaRefs;
 pub use self::value::Value;
 use crate::limits;
 

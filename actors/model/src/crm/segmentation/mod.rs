@@ -13,8 +13,8 @@
 
 mod counts;
 mod names;
-mod sorting;
-mod spread;
+mod resegment;
+mod distribution;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,12 +24,12 @@ use strowger_types::named_enum;
 pub use self::counts::{ProfileCounts, client_counts, counts_key, total_counts};
 pub use self::names::{BaseSchema, SEGMENTS};
 pub(in crate::crm) use self::names::{add_derived_names, derived_value};
-pub use self::sorting::{
+pub use self::resegment::{
     SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer, ThresholdScan,
     applied_index, customers_in_segment, read_segmentation, segment_key, segmentation_key,
 };
-use self::spread::ValueDistributions;
-pub use self::spread::{Threshold, Thresholds};
+use self::distribution::ValueDistributions;
+pub use self::distribution::{Threshold, Thresholds};
 use super::facts::{CustomerFacts, RequiredFacts};
 use super::formula::{Date, Formula, Number, Value, ZonedClock};
 use super::{Customer, FieldSpec};

@@ -3,5 +3,5 @@
 mod bot;
 mod menu;
 mod secure_dtmf;
-mod spoken_answer;
+mod recorded_answer;
 mod tts_preview;

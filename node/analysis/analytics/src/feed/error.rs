@@ -2,7 +2,7 @@
 
 use rusqlite::ErrorCode;
 use strowger_cluster::StoreError;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use strowger_cluster::beat::aligned_deadline;
+use strowger_cluster::ticker::aligned_deadline;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::runtime::SideRuntime;
 use tokio::runtime::Handle;
 use tokio::time::{sleep, sleep_until};

@@ -2,7 +2,7 @@
 
 use rusqlite::{Error, ErrorCode};
 use serde::{Deserialize, Serialize};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
 use super::{Job, dialect, limits, text, views};

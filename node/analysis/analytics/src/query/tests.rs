@@ -3,7 +3,7 @@
 use rusqlite::Connection;
 use serde_json::json;
 use strowger_model::site::PrivacyLevel;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::*;
 

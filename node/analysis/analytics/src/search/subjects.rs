@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_model::call::cdr::{CdrRow, read_cdr};
-use strowger_model::crm::person::redact_numbers;
+use strowger_model::crm::data_subject::redact_numbers;
 use strowger_model::crm::{Version, VersionContent};
 use strowger_model::encoding::rewrite_strings;
 use strowger_model::ids::CallId;

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use strowger_model::conversation::Medium;
 use strowger_model::ids::{ClientName, QueueName, TenantId};
 use strowger_model::ports::RowsRead;
-use strowger_model::security::tenure::OwnershipHistory;
+use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::statistics::counted::OutcomeCounters;
 use strowger_model::statistics::statement::{BillingTerms, StatementBuilder};
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use crate::statistics::channels::for_each_row;
-use crate::statistics::shares::{PerClientCounters, Counters};
+use crate::statistics::per_client::{PerClientCounters, Counters};
 
 /// A month of a client's conversations.
 pub struct ChannelBilling<'a> {

@@ -9,7 +9,7 @@ use strowger_model::ids::{QueueName, TenantId};
 use strowger_model::limits::SL_PERCENT;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject, permille, interval_start};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, permille, interval_start};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 

@@ -1,7 +1,7 @@
 //! Describes a service level formula for reports to print beside the value, since companies use different denominators
 //! and managers assume their own.
 
-use strowger_model::statistics::tally::Formula;
+use strowger_model::statistics::counters::Formula;
 
 use super::ServiceLevelRule;
 

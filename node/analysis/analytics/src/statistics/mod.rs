@@ -12,7 +12,7 @@ mod outcomes;
 pub mod period;
 pub mod quality;
 pub mod rolling;
-pub mod shares;
+pub mod per_client;
 pub mod targets;
 pub mod visibility;
 
@@ -28,7 +28,7 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, ClientName, QueueName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, Site};
-use strowger_model::statistics::tally::{
+use strowger_model::statistics::counters::{
     Formula, STATS_INTERVAL_MS, StatsCounters, Subject, interval_key, interval_start_from_key, permille, interval_start, stats_key,
     wait_bucket_bound_ms,
 };
@@ -36,7 +36,7 @@ use strowger_model::time::TimeMs;
 use strowger_state::State;
 use strowger_state::statistics::count;
 
-use self::shares::{PerClientCounters, Counters};
+use self::per_client::{PerClientCounters, Counters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_api::OutcomeCount;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 
 use super::{Group, StatsGrouping, StatsSource, TooManyIntervals, scan};
@@ -81,7 +81,7 @@ mod tests {
     use strowger_model::encoding::encode_row;
     use strowger_model::ids::TenantId;
     use strowger_model::ports::Row;
-    use strowger_model::statistics::tally::{STATS_INTERVAL_MS, interval_key};
+    use strowger_model::statistics::counters::{STATS_INTERVAL_MS, interval_key};
 
     use super::super::{IntervalSelection, ServiceLevelRule, StatsInterval, intervals};
     use super::*;

@@ -8,7 +8,7 @@ use strowger_api::ops::ScoresBy;
 use strowger_model::ports::RowsRead;
 use strowger_model::quality::score::{ScoreRow, ScoreSum, scores};
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 
 use crate::statistics::visibility::scored_contact;

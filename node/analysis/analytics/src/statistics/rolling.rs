@@ -10,7 +10,7 @@ use strowger_api::{DashboardStats, DashboardTrend};
 use strowger_cluster::Cluster;
 use strowger_model::ids::{QueueName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject, interval_start};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, interval_start};
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, State};
 
@@ -188,7 +188,7 @@ fn read_intervals(rows: &dyn RowsRead, queue: &TenantQueue, from: TimeMs) -> Vec
 
 #[cfg(test)]
 mod tests {
-    use strowger_model::statistics::tally::StatsRow;
+    use strowger_model::statistics::counters::StatsRow;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use strowger_model::ids::QueueName;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::score::{ScoreSum, scores};
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::targets::metric::{Measurement, Metric, Sample};
 use strowger_model::targets::{Goal, TargetCheck};
 use strowger_model::time::TimeMs;

@@ -6,10 +6,10 @@ use strowger_model::ports::RowsRead;
 use strowger_model::quality::Contact;
 use strowger_model::quality::score::ScoreRow;
 use strowger_model::quality::store::read_review;
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
-use crate::statistics::shares::PerClientCounters;
+use crate::statistics::per_client::PerClientCounters;
 
 /// The part of one subject's statistics that a reader may not see.
 #[derive(Clone, Debug, Default)]

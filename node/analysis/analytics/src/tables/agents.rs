@@ -1,7 +1,7 @@
 //! Agents' time, by state and by interval.
 
 use strowger_model::acd::agent_span::AgentSpanRow;
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, interval_start_from_key};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, interval_start_from_key};
 use strowger_model::time::TimeMs;
 
 use super::Projector;

@@ -11,7 +11,7 @@ use strowger_model::number::{DIGITS_MIN, E164};
 use strowger_model::ports::RowsRead;
 use strowger_model::quality::review::VOICE;
 use strowger_model::site::Script;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};

@@ -5,7 +5,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, QueueExit};
 use strowger_model::ids::AgentId;
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::tally::{StatsEvent, StatsCounters};
+use strowger_model::statistics::counters::{StatsEvent, StatsCounters};
 
 use super::contacts::Contact;
 use super::value::seconds;

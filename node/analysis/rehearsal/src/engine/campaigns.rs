@@ -9,7 +9,7 @@ use strowger_model::ids::{CallId, CampaignName, LegId, TenantKey};
 use strowger_model::limits::TASKS_PER_COMMAND;
 use strowger_model::outbound::task::NewTask;
 use strowger_model::site::{CampaignSpec, DiallingMode};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
 use super::{Engine, Event};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::{CampaignName, QueueName};
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 use strowger_state::statistics::count::uncounted_time;

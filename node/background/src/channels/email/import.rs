@@ -9,7 +9,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::conversation;
 use strowger_service::error::ApiError;
 

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use strowger_platform::failure::{Backoff, redact};
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_service::conversation;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -15,7 +15,7 @@ use super::cursor::{Cursor, Position};
 use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
-use super::passes::{self, CatchUp};
+use super::catch_up::{self, CatchUp};
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
 use crate::channels::connector::{Connector, Session, error_text, with_timeout};
@@ -94,7 +94,7 @@ async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
     let is_new = stored.is_none();
     let mut cursor = stored.unwrap_or(Cursor { folder, baseline: highest, ..Cursor::default() });
     if is_new && context.has_level(3) {
-        passes::begin(session, &mut cursor, is_same_mailbox).await?;
+        catch_up::begin(session, &mut cursor, is_same_mailbox).await?;
     }
     if is_rewound {
         cursor.replay_to = highest;

@@ -14,7 +14,7 @@ mod import;
 mod mailbox;
 mod mime;
 mod parse;
-mod passes;
+mod catch_up;
 mod replay;
 mod rules;
 mod smtp;

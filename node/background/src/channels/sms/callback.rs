@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
 use strowger_model::site::{SmsAlphabet, SmsProtocol, SmsSpec};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::http_client::parse_json;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use strowger_model::conversation::sms::SmsChange;
 use strowger_model::conversation::{ConversationRow, Message, MessageId};
 use strowger_platform::failure::{Failure, Scope};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::sync::watch;
 
 use super::account::Account;

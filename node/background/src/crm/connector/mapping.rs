@@ -10,7 +10,7 @@ use strowger_formats::table::crm::CustomerColumns;
 use strowger_model::crm::{ExternalContact, Profile, field};
 use strowger_model::ids::{ClientName, CrmName};
 use strowger_model::site::{CrmSpec, Site};
-use strowger_platform::lookup::answers::Fields;
+use strowger_platform::lookup::result::Fields;
 use strowger_service::crm::customers::profile_from_line;
 use strowger_service::crm::fields;
 use strowger_site::record_kind::customer_kind;

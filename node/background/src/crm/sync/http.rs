@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use strowger_model::site::JsonSource;
 use strowger_platform::failure::{Backoff, Failure, Scope};
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error, parse_json};
-use strowger_platform::lookup::answers::field;
+use strowger_platform::lookup::result::field;
 use url::Url;
 
 use super::import::{SyncAbort, SyncImporter};

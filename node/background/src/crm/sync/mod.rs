@@ -21,7 +21,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{Site, SyncSpec};
 use strowger_model::time::TimeMs;
 use strowger_platform::failure::Backoff;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_supervisor::task;

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use strowger_model::site::JsonSource;
-use strowger_platform::lookup::answers::field;
+use strowger_platform::lookup::result::field;
 use url::Url;
 
 /// Where common APIs put the next page's URL: OData, Salesforce, HubSpot, JSON:API, HAL, Zendesk, Django.

@@ -1,7 +1,7 @@
 //! The report's schedule adherence table.
 
 use strowger_formats::document::{Cell, Section};
-use strowger_model::statistics::tally::permille;
+use strowger_model::statistics::counters::permille;
 use strowger_service::acd::planning::Planner;
 
 use super::Report;

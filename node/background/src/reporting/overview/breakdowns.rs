@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table};
 use strowger_model::ids::TrunkName;
-use strowger_model::statistics::tally::{StatsCounters, permille};
+use strowger_model::statistics::counters::{StatsCounters, permille};
 use strowger_service::view::crm::product_title;
 use strowger_site::limit::format_amount;
 

@@ -4,7 +4,7 @@ use strowger_analytics::statistics::StatsGrouping;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
 use strowger_model::ids::CampaignName;
 use strowger_model::outbound::dial_result::DialResult;
-use strowger_model::statistics::tally::permille;
+use strowger_model::statistics::counters::permille;
 
 use super::Report;
 use super::dial_totals::{DialCounts, DialTotals};

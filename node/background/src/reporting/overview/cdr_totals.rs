@@ -16,7 +16,7 @@ use strowger_model::crm::merge::canonical_id;
 use strowger_model::ids::{CallId, CustomerId, QueueName};
 use strowger_model::ports::RowsRead;
 use strowger_model::statistics::statement::BillingTerms;
-use strowger_model::statistics::tally::StatsCounters;
+use strowger_model::statistics::counters::StatsCounters;
 use strowger_model::time::TimeMs;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order, facets};
 use strowger_service::clients::billing::terms;

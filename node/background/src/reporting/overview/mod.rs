@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_analytics::statistics::shares::ClientFilter;
+use strowger_analytics::statistics::per_client::ClientFilter;
 use strowger_analytics::statistics::{
     self, IntervalSelection, StatsGrouping, StatsInterval, format_time, period_bounds,
 };
@@ -29,7 +29,7 @@ use strowger_model::clients::storage::read_storage;
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::ivr::speech::Language;
 use strowger_model::limits::{DAY_MS, SL_PERCENT};
-use strowger_model::security::tenure::OwnershipHistory;
+use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::runtime::at_low_priority;

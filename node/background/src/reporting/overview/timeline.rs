@@ -6,7 +6,7 @@ use strowger_analytics::statistics::{self, StatsGrouping, StatsInterval};
 use strowger_api::CallStats;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
 use strowger_model::ivr::speech::Language;
-use strowger_model::statistics::tally::permille;
+use strowger_model::statistics::counters::permille;
 
 use super::{Report, Span};
 use crate::reporting::format::{duration, labelled_table, percent, translator};

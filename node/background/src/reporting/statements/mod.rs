@@ -9,8 +9,8 @@ mod channels;
 mod page;
 mod quality;
 mod sheet;
-mod shown;
-mod words;
+mod view;
+mod labels;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use strowger_model::ivr::speech::Language;
 use strowger_model::named_enum;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::score::scores;
-use strowger_model::security::tenure::OwnershipHistory;
+use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::site::{ReportFormat, Site};
 use strowger_model::statistics::statement::{BillingTerms, Statement, StatementBuilder, StatementRow, statement_key};
 use strowger_model::time::TimeMs;
@@ -38,7 +38,7 @@ use tokio::sync::Semaphore;
 
 use crate::reporting::{limits, reports};
 
-pub use self::shown::StatementAudience;
+pub use self::view::StatementAudience;
 
 /// Limits concurrency, since each statement reads a month of CDRs.
 static PERMITS: Semaphore = Semaphore::const_new(limits::CONCURRENT_STATEMENTS);
@@ -101,7 +101,7 @@ impl GeneratedStatement {
     }
 
     pub fn view(&self, audience: StatementAudience) -> api::Statement {
-        shown::statement(self, audience)
+        view::statement(self, audience)
     }
 
     /// Writes the statement to a file. Blocking.

@@ -8,8 +8,8 @@ use strowger_api::{Statement, StatementCharge, StatementMetric};
 use strowger_model::ivr::speech::Language;
 
 use super::page::SECTIONS;
-use super::shown::format_time;
-use super::words::label;
+use super::view::format_time;
+use super::labels::label;
 
 /// Excel's paper size code for A4.
 const A4: u8 = 9;

@@ -12,7 +12,7 @@ use strowger_model::ports::Row;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{PricedUnit, Site};
 use strowger_model::statistics::statement::StatementStat;
-use strowger_model::statistics::tally::{StatsCounters, Subject, interval_key};
+use strowger_model::statistics::counters::{StatsCounters, Subject, interval_key};
 
 use super::*;
 
@@ -275,7 +275,7 @@ fn html_and_xlsx_render_for_every_audience() {
                 assert!(page.contains(expected), "{expected}: {page}");
             }
             for line in &view.metrics {
-                let formatted = shown::format_value(line.value, &line.unit);
+                let formatted = view::format_value(line.value, &line.unit);
                 let cell = format!(">{formatted}</td>");
                 assert!(page.contains(&cell), "{}: {page}", line.name);
             }

@@ -8,7 +8,7 @@ use url::Url;
 
 use super::{invalid, outbound, parse_roots, read_file};
 use crate::continuous_backup::Settings;
-use crate::fault::OperatorError;
+use crate::operator_error::OperatorError;
 use crate::object_store::{Archive, Backend, S3};
 use crate::toml_reader::{Located, Section};
 

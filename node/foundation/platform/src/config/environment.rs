@@ -8,7 +8,7 @@ use std::cell::Cell;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::toml_reader::Override;
 
 const PREFIX: &str = "STROWGER__";

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use rustls_pki_types::CertificateDer;
 use strowger_model::cluster::zone;
 
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
 use crate::http_client::parse_ca_certificates;
 use crate::http_client::proxy::ProxySettings;

@@ -8,7 +8,7 @@ use rustls_pki_types::CertificateDer;
 use ureq::http::Uri;
 
 use super::{outbound, parse_roots, read_file};
-use crate::fault::OperatorError;
+use crate::operator_error::OperatorError;
 use crate::toml_reader::{Located, Section};
 
 /// This cluster's registration at an identity provider.

@@ -8,7 +8,7 @@ use rustls_pki_types::CertificateDer;
 use url::Url;
 
 use super::outbound::{read_content, invalid, text};
-use crate::fault::OperatorError;
+use crate::operator_error::OperatorError;
 use crate::toml_reader::{Located, Section};
 
 #[derive(Clone, PartialEq, Eq)]

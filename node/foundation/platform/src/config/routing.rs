@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
-use crate::fault::{OperatorError, code};
+use crate::operator_error::{OperatorError, code};
 use crate::toml_reader::Section;
 
 /// Settings for moving service addresses without ARP.

@@ -13,7 +13,7 @@ use url::form_urlencoded::byte_serialize;
 
 use super::{TIMED_OUT, agent, describe_error, parse_json};
 use crate::alarms::wall;
-use crate::fault::printable;
+use crate::operator_error::printable;
 use crate::limits;
 
 /// Assumed when the server states no lifetime, as Salesforce does.

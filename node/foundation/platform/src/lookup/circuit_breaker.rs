@@ -12,7 +12,7 @@ use strowger_model::site::LookupSpec;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use super::answers::{Fields, LookupResult};
+use super::result::{Fields, LookupResult};
 use crate::lookup::limits;
 
 /// A data source for lookups.

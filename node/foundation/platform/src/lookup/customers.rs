@@ -13,7 +13,7 @@ use strowger_model::site::{LookupSpec, Numbering};
 use strowger_supervisor::task;
 use tokio::time::Instant;
 
-use super::answers::{Fields, LookupResult};
+use super::result::{Fields, LookupResult};
 use crate::lookup::circuit_breaker::LookupBackend;
 
 pub struct CustomerLookup {

@@ -14,7 +14,7 @@ use strowger_model::site::LookupSpec;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 
-use super::answers::LookupResult;
+use super::result::LookupResult;
 use crate::alarms::wall;
 use crate::http_client::{Client, Credential, Destinations, TIMED_OUT, describe_error, parse_json};
 use crate::lookup::circuit_breaker::LookupBackend;

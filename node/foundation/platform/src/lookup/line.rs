@@ -24,7 +24,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::codec::{Framed, LinesCodec};
 
-use super::answers::{LookupResult, single_line};
+use super::result::{LookupResult, single_line};
 use crate::http_client::TIMED_OUT;
 use crate::lookup::circuit_breaker::LookupBackend;
 use crate::lookup::limits;

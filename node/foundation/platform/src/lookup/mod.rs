@@ -5,7 +5,7 @@
 //! host behaves: see [`circuit_breaker`]. When a host stops responding, callers fail fast while the node probes it
 //! until it recovers.
 
-pub mod answers;
+pub mod result;
 pub mod circuit_breaker;
 pub mod customers;
 #[cfg(test)]
@@ -35,14 +35,14 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use self::answers::LookupResult;
+use self::result::LookupResult;
 use self::circuit_breaker::{CircuitBreaker, LookupBackend};
 use self::customers::CustomerLookup;
 use self::http::HttpLookup;
 use self::line::LineLookup;
 use crate::alarms::NodeAlarms;
 use crate::failure::Backoff;
-use crate::fault::code;
+use crate::operator_error::code;
 use crate::http_client::{Credential, parse_ca_certificates};
 use crate::secrets::Vault;
 

@@ -3,11 +3,11 @@
 use strowger_model::conversation::Medium;
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::site::{CampaignSpec, DiallingMode, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use crate::read::{Part, SiteReader, check_reference, invalid_value, value_error};
-use crate::script::values::{steps, variables_set};
+use crate::script::variables::{steps, variables_set};
 
 impl SiteReader<'_> {
     /// Checks a campaign's content keys, and sets the dialling mode of an agentless one.

@@ -11,7 +11,7 @@ use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::number::E164;
 use strowger_model::outbound::recipient::address_key;
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::read::{SiteReader, check_reference, value_error};
 
@@ -52,7 +52,7 @@ impl ActionCheck<'_> {
         if known.contains(name) {
             return Ok(());
         }
-        let next = format!("available: {}", crate::words::list(known));
+        let next = format!("available: {}", crate::display::list(known));
         Err(self.error(&format!("unknown {what} `{name}`"), &next))
     }
 

@@ -1,7 +1,7 @@
 //! Comment-preserving operations on a TOML document, with JSON as the value type.
 
 use serde_json::Value as Json;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, RawString, Table, TableLike, Value};
 
 use super::{Values, invalid};

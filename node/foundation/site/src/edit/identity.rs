@@ -7,7 +7,7 @@ use serde_json::Value;
 use strowger_dialplan::numbering;
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use toml_edit::{ArrayOfTables, Table};
 
 use super::schema::Section;

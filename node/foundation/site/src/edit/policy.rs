@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_TTS_PREFIX, SiteEdit};
 use strowger_model::ids::{AgentId, ClientName, Extension, QueueName};
-use strowger_model::security::tenure::NameKind;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_model::security::ownership::NameKind;
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_state::State;
 
 use self::scope::Scope;

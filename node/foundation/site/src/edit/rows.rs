@@ -2,7 +2,7 @@
 
 use strowger_formats::table::pbx::User;
 use strowger_model::ids::Extension;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use toml_edit::Table;
 
 use super::{Draft, Objects, Values, document, identity, schema, string};

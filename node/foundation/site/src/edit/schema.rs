@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 use strowger_api::SiteKeyInfo;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
 use super::{document, invalid};

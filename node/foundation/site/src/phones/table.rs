@@ -119,7 +119,7 @@ fn request_from_row(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
 #[cfg(test)]
 mod tests {
     use strowger_model::site::{ExtensionSpec, MailboxOwner, MailboxSpec, QueueSpec};
-    use strowger_platform::fault::OperatorError;
+    use strowger_platform::operator_error::OperatorError;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use strowger_model::ids::FlowName;
 use strowger_model::limits::CHOICE_DIGITS;
 use strowger_model::site::{CollectSpec, DigitRule, FlowStep, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use crate::read::{invalid_value, value_error};
@@ -46,7 +46,7 @@ pub(crate) fn apply_survey_defaults(site: &mut Site) {
     for (name, index, _) in unrestricted_questions(site) {
         let steps = site.flows.get_mut(&name).and_then(|flow| flow.steps.get_mut(index..));
         if let Some([FlowStep::Collect(collect), rest @ ..]) = steps {
-            collect.accept = super::offered::answers(collect, rest);
+            collect.accept = super::inferred_choices::answers(collect, rest);
         }
     }
 }

@@ -3,12 +3,12 @@
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::ivr::keypad::spelling;
 use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, MenuSpec, Site, Target, VariableTarget};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use crate::keys::{ExtensionKey, SiteKey};
 use crate::read::{Part, SiteReader, invalid_value, value_error};
-use crate::{range, words};
+use crate::{range, display};
 
 /// Longer names would take too long to spell out.
 const DIRECTORY_NAME_MAX: usize = 64;
@@ -45,7 +45,7 @@ macro_rules! attendant_keys {
         .since(3)
         .display_with(|spec| {
             let code = spec.attendant.language.map(|language| language.code());
-            words::optional(code.as_ref())
+            display::optional(code.as_ref())
         });
     };
 }
@@ -80,7 +80,7 @@ pub(crate) const DIRECTORY_NAME: ExtensionKey = ExtensionKey::text(
     },
 )
 .since(3)
-.display_with(|extension| words::optional(extension.directory_name.as_ref()));
+.display_with(|extension| display::optional(extension.directory_name.as_ref()));
 
 /// Rejects `direct_dial` on a flow in which it would have no effect.
 pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {

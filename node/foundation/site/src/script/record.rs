@@ -2,10 +2,10 @@
 
 use strowger_api::SITE_TTS_PREFIX;
 use strowger_model::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::super::read::{Part, invalid_value, validate_name};
-use super::super::say;
+use super::super::tts;
 use super::{DraftKey, FlowStepDraft, StepKind, format_prompt, step_kind};
 use crate::bind;
 use crate::naming::value_error;
@@ -100,6 +100,6 @@ pub(super) fn format_step(step: &RecordStep) -> String {
 pub(super) fn find_spoken_recording_id(site: &Site) -> Option<(Script, String)> {
     let steps = || site.flows.values().flat_map(|flow| &flow.steps);
     let is_recorded = |name: &str| steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name));
-    let mut spoken = say::spoken_variables(site).filter(|(_, name)| is_recorded(name));
+    let mut spoken = tts::spoken_variables(site).filter(|(_, name)| is_recorded(name));
     spoken.next().map(|(script, name)| (script, name.to_owned()))
 }

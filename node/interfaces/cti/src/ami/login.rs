@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::delivery::Delivery;
 use super::dialplan::FREEPBX_SUFFIX;

@@ -10,7 +10,7 @@ use strowger_api::Action;
 use strowger_model::call::{DesiredLegState, LegRole};
 use strowger_model::ids::Extension;
 use strowger_model::limits::EXTENSION_RING_MS;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::time::Instant;
 
 use self::dial_string::{external_number, second_party};

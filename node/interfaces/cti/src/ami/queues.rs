@@ -6,7 +6,7 @@ use strowger_analytics::statistics::StatsGrouping;
 use strowger_api as api;
 use strowger_api::{Action, ops};
 use strowger_model::ids::QueueName;
-use strowger_model::statistics::tally::{QueueTotals, StatsRow, Subject};
+use strowger_model::statistics::counters::{QueueTotals, StatsRow, Subject};
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::view;
 

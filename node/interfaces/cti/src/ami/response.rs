@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 
 use super::message::{Message, Request};

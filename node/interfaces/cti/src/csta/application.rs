@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::time::Instant;
 
 use super::NAMESPACE;

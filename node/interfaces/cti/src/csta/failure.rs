@@ -1,6 +1,6 @@
 //! Negative acknowledgements: `CSTAErrorCode`.
 
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 
 use super::xml::Element;

@@ -14,7 +14,7 @@ use strowger_service::idempotency;
 use strowger_service::named::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 
-use super::acd::board::permit_callback;
+use super::acd::supervisor_dashboard::permit_callback;
 use super::acd::membership;
 use super::call::dial;
 use super::call::transfer::{normalise_transfer, permit_consult_action};

@@ -9,7 +9,7 @@ use strowger_api::ops::{Content, Operation};
 use strowger_api::{IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER};
 use strowger_model::limits::ATTACHMENT_BYTES;
 use strowger_model::security::access::Author;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::idempotency::{KeyedWrite, RequestKey, lookup};

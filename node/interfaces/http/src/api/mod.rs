@@ -48,9 +48,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::ids::NodeId;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum;
 use strowger_service::operations::open_alarms as alarms;
@@ -111,7 +111,7 @@ pub async fn serve(
 /// Checks the invariants of the committed state after a change, at most once per second. With many calls and agents
 /// only the counters are checked, so that `apply` is never blocked for long.
 async fn watch_invariants(context: Arc<NodeContext>) {
-    let mut interval = beat::aligned_interval(limits::CHECK_INTERVAL);
+    let mut interval = ticker::aligned_interval(limits::CHECK_INTERVAL);
     let mut checked_index = 0;
     loop {
         interval.tick().await;

@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use futures_util::stream;
 use strowger_api::ops::{Class, Content, Flag, Operation, percent_encode};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 use strowger_service::reader::ApiState;
 use strowger_supervisor::task;

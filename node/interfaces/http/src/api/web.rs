@@ -8,7 +8,7 @@ use strowger_model::ids::NodeId;
 use strowger_model::site::Web;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::certificate::Certificate;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::limits::{CERTIFICATE_EXPIRY_WARNING_MS, CERTIFICATE_CHECK_INTERVAL};
 use strowger_service::NodeContext;
 use strowger_supervisor::task;

@@ -4,7 +4,7 @@ use strowger_analytics::statistics::StatsGrouping;
 use strowger_api::CallStats;
 use strowger_model::conversation::{AccountRow, Medium};
 use strowger_model::ids::TenantId;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 

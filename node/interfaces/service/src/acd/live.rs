@@ -18,7 +18,7 @@ use strowger_state::State;
 use strowger_state::journal::Journal;
 use tokio::time::Instant;
 
-use super::board_cache::DashboardCacheKey;
+use super::dashboard_cache::DashboardCacheKey;
 use crate::commit::internal_error;
 use crate::error::ApiError;
 use crate::response_cache::Slots;

@@ -1,5 +1,5 @@
 //! ACD: agents, queues, callbacks and workforce planning.
 
-pub mod board_cache;
+pub mod dashboard_cache;
 pub(crate) mod live;
 pub mod planning;

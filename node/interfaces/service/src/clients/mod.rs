@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::security::access::{Author, TokenSpec};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Site;
 use strowger_state::State;
 

@@ -10,7 +10,7 @@ use strowger_cluster::Unavailable;
 use strowger_model::encoding::strict;
 use strowger_model::ids::NodeId;
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::{code, remedy};
+use strowger_platform::operator_error::{code, remedy};
 use tokio::time::sleep;
 
 use crate::NodeContext;

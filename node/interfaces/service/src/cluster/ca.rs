@@ -6,7 +6,7 @@ use std::time::Duration;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::bootstrap;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 
 use crate::NodeContext;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 
 use crate::NodeContext;
 
@@ -33,7 +33,7 @@ impl SignallingLiveness {
 
 /// Records heartbeats until the node stops. Must run on the call runtime.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut interval = beat::aligned_interval(HEARTBEAT_INTERVAL);
+    let mut interval = ticker::aligned_interval(HEARTBEAT_INTERVAL);
     loop {
         tokio::select! {
             () = context.stop.cancelled() => return,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use smart_default::SmartDefault;
-use strowger_cluster::{Member, Unavailable, beat};
+use strowger_cluster::{Member, Unavailable, ticker};
 use strowger_model::ids::NodeId;
 
 use crate::error::ApiError;
@@ -75,7 +75,7 @@ impl NodeContext {
 pub async fn watch(context: Arc<NodeContext>) {
     loop {
         context.is_partitioned();
-        let next = beat::aligned_deadline(limits::QUORUM_WAIT / 4);
+        let next = ticker::aligned_deadline(limits::QUORUM_WAIT / 4);
         tokio::select! {
             () = context.stop.cancelled() => return,
             () = tokio::time::sleep_until(next) => {}

@@ -12,7 +12,7 @@ use strowger_cluster::scrub::Scrub;
 use strowger_model::ids::RecordingId;
 use strowger_model::ports::Table;
 use strowger_platform::durable;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::store::is_readable;
 use strowger_supervisor::blocking;
 use tokio::time::sleep;

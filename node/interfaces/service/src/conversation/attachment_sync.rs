@@ -9,7 +9,7 @@ use strowger_audio::recording::limits::SCRUB_PAUSE;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::ids::{AttachmentId, NodeId};
 use strowger_model::ports::Table;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::Wake;
 use strowger_supervisor::blocking;
 use tokio::time::{Instant, timeout_at};

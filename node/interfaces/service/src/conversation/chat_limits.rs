@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use strowger_model::ids::InteractionId;
 use strowger_platform::descriptors;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 /// Addresses tracked per rate. Further ones are refused until a bucket has drained.

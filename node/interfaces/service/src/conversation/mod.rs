@@ -20,7 +20,7 @@ use strowger_model::conversation::{
     InboundMessage, MailImport, Message, MessageId, OutboundMessage, SendResult, read,
 };
 use strowger_model::ids::{AccountId, AgentId, AttachmentId, InteractionId};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::time::timeout;
 
 use crate::commit::{commit, unexpected_reply};

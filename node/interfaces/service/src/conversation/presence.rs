@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::conversation::{Participant, WakeTopic};
 use strowger_model::encoding;
 use strowger_model::ids::InteractionId;
@@ -158,7 +158,7 @@ pub async fn run(context: Arc<NodeContext>) {
     let presence = &context.presence;
     loop {
         context.until(State::uses_chat).await;
-        sleep_until(beat::aligned_deadline(INTERVAL)).await;
+        sleep_until(ticker::aligned_deadline(INTERVAL)).await;
         let ended = presence.expire(&context.state.read(), Instant::now());
         for (id, side) in ended {
             notify_other_side(&context, id, side);

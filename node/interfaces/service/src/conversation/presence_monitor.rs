@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{ConversationChange, Participant};
 use strowger_model::ids::AgentId;
@@ -51,7 +51,7 @@ pub async fn run(context: Arc<NodeContext>) {
     let mut monitor = Monitor::default();
     loop {
         context.until(|state| state.uses_chat() && state.has_level(3)).await;
-        sleep_until(beat::aligned_deadline(INTERVAL)).await;
+        sleep_until(ticker::aligned_deadline(INTERVAL)).await;
         if !is_active_leader(&context) {
             monitor = Monitor::default();
             continue;

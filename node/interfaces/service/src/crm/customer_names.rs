@@ -11,7 +11,7 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::ids::{CallId, CustomerId, Extension, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use crate::NodeContext;
 use crate::error::ApiError;

@@ -18,7 +18,7 @@ use strowger_model::limits as core_limits;
 use strowger_model::number::E164;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::{Numbering, Site};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::toml_reader::nearest;
 use strowger_supervisor::task;
 

@@ -8,7 +8,7 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::ids::{AgentId, Extension};
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 use crate::call::cdr_search::{CdrScan, CdrSearchFilter, Order};

@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, header};
 use strowger_api as api;
 use strowger_model::security::access::Author;
 use strowger_model::site::{Site, TurnSpec};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::MaskExempt;
 use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LIFETIME_MS, SoftphoneLogin};

@@ -20,7 +20,7 @@ use strowger_model::command::{Command, Reply};
 use strowger_model::limits::IDEMPOTENCY_MS;
 use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse};
 use strowger_model::security::access::Author;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use tokio::time::{Instant, sleep};
 
 use self::attempt::{ATTEMPT, Attempt, Checkpoint};

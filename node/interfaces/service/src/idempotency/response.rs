@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use strowger_model::command::{Reply, TaskReply};
 use strowger_model::operations::idempotency::IdempotencyRow;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::MaskExempt;
 
 use crate::error::ApiError;

@@ -10,9 +10,9 @@ use std::sync::atomic::Ordering;
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::NODE_ALARMS_MAX;
-use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -15,7 +15,7 @@ use strowger_model::ids::{BlobId, RecordingId};
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::voicemail::mailbox::VoicemailRow;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
 

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
 use strowger_model::operations::alarm::AcknowledgementRow;
 use strowger_model::ports::NodeNumber;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::{code, remedy};
+use strowger_platform::operator_error::{code, remedy};
 use strowger_supervisor::task;
 
 use super::alarm_events;
@@ -232,7 +232,7 @@ impl NodeContext {
 pub async fn log_transitions(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
     context.spawn("alarm-events", move |context| alarm_events::publish(context, findings.clone()));
-    let mut interval = beat::aligned_interval(limits::CHECK_INTERVAL);
+    let mut interval = ticker::aligned_interval(limits::CHECK_INTERVAL);
     let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
     let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
     loop {
@@ -243,7 +243,7 @@ pub async fn log_transitions(context: Arc<NodeContext>) {
                 _ = applied.changed() => {}
                 _ = events.recv() => unsettled_at = Instant::now(),
                 Some(()) = threshold_exceeded(&context) => {}
-                () = tokio::time::sleep_until(beat::aligned_deadline(IDLE_INTERVAL)) => {}
+                () = tokio::time::sleep_until(ticker::aligned_deadline(IDLE_INTERVAL)) => {}
             }
             context.open_alarms.update(&found, context.now());
         }

@@ -14,7 +14,7 @@ use strowger_model::number::E164;
 use strowger_model::outbound::task::{keys, read_opt_out};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use crate::crm::customers::{propose, read_blocking, tenant_and_site};
 use crate::error::ApiError;

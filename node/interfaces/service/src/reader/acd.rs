@@ -11,11 +11,11 @@ use strowger_api as api;
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::ids::{BlobId, QueueName};
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_state::State;
 
 use super::Reader;
-use crate::acd::board_cache::DashboardCacheKey;
+use crate::acd::dashboard_cache::DashboardCacheKey;
 use crate::acd::live::Frame;
 use crate::acd::planning::{NextHour, Planner};
 use crate::commit::internal_error;
@@ -24,7 +24,7 @@ use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
 use crate::named::{JsonResult, find_by_name};
 use crate::security::access_scope::{AccessScope, ScopedResource};
-use crate::view::acd::board::{self, DashboardViewer};
+use crate::view::acd::dashboard::{self, DashboardViewer};
 use crate::{NodeContext, view};
 
 impl Reader {
@@ -150,7 +150,7 @@ impl Reader {
         let channels = channels(&self.context, &self.scope).await?;
         let alarms = self.context.alarms_from(frame.findings.clone(), &self.scope);
         let viewer = self.dashboard_viewer();
-        let mut dashboard = board::dashboard(&self.state(), &viewer, &frame.census, alarms);
+        let mut dashboard = dashboard::dashboard(&self.state(), &viewer, &frame.census, alarms);
         dashboard.channels = channels;
         self.context.dashboards.next_hour.fill(&mut dashboard.queues, viewer.now);
         Ok(dashboard)
@@ -163,7 +163,7 @@ impl Reader {
         queue: Option<String>,
     ) -> Result<api::Dashboard, ApiError> {
         let viewer = self.dashboard_viewer();
-        board::show_queue(&self.state(), &viewer, &mut dashboard, queue);
+        dashboard::show_queue(&self.state(), &viewer, &mut dashboard, queue);
         let callers = dashboard.callers.iter().map(|caller| &caller.customer);
         let stuck = dashboard.stuck.iter().map(|call| &call.customer);
         let ids = callers.chain(stuck).flatten().cloned().collect();
@@ -187,7 +187,7 @@ impl Reader {
     pub async fn abandoned_callers(&self) -> JsonResult<Vec<api::AbandonedCaller>> {
         let mut list = {
             let viewer = self.dashboard_viewer();
-            board::abandoned_callers(&self.state(), &viewer)
+            dashboard::abandoned_callers(&self.state(), &viewer)
         };
         let ids = list.iter().filter_map(|caller| caller.customer.clone());
         let customer_names = CustomerNames::read(&self.context, ids.collect()).await?;

@@ -15,7 +15,7 @@ use strowger_model::ids::CaseId;
 use strowger_model::limits::DAY_MS;
 use strowger_model::pbx::business_hours::HoursSpec;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::Reader;
 use crate::clients::visible_clients;

@@ -12,7 +12,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::{AgentId, InteractionId};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::HIDDEN;
 use tokio::time::{Instant, timeout_at};
 

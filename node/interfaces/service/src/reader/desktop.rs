@@ -10,7 +10,7 @@ use strowger_model::ids::{AgentId, ClientName, RecordId, TenantId};
 use strowger_model::number::E164;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::{FaqEntry, Site};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::Reader;
 use crate::clients::visible_clients;

@@ -12,7 +12,7 @@ use strowger_model::ids::{AgentId, CallId, TenantKey};
 use strowger_state::State;
 
 use super::Reader;
-use crate::acd::board_cache::DashboardCacheKey;
+use crate::acd::dashboard_cache::DashboardCacheKey;
 use crate::acd::live::{Frame, LiveDashboard, LiveTable, Position};
 use crate::acd::planning::NextHour;
 use crate::crm::customer_names;

@@ -27,7 +27,7 @@ mod rules;
 mod search;
 mod security;
 mod statistics;
-mod talk;
+mod writable_call;
 mod voicemail;
 
 use std::ops::Deref;
@@ -53,7 +53,7 @@ use crate::security::principal::Principal;
 
 pub use self::extract::{ApiState, Bypass, Unscoped};
 pub use self::search::{SearchCursor, SearchRequest};
-pub use self::talk::WritableCall;
+pub use self::writable_call::WritableCall;
 
 /// Reads on behalf of a principal, to which it dereferences.
 #[derive(Clone)]

@@ -5,7 +5,7 @@ use strowger_model::ids::CallId;
 use strowger_model::pbx::forwarding::{ForwardWhen, ForwardingRow};
 use strowger_model::security::access::TokenSpec;
 use strowger_model::security::user::UserRow;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::Reader;
 use crate::error::ApiError;

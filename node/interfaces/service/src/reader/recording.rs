@@ -11,7 +11,7 @@ use strowger_model::ids::{CallId, RecordingId};
 use strowger_model::recording::RecordingRow;
 use strowger_model::time::TimeMs;
 use strowger_model::training::TrainingRow;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
 

@@ -15,10 +15,10 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CdrId, QueueName};
 use strowger_model::ports::Table;
 use strowger_model::quality::review::VOICE;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_state::State;
 
 use super::Reader;

@@ -8,7 +8,7 @@ use strowger_model::ids::{NodeId, QueueName};
 use strowger_model::limits::TOKEN_NAME_BYTES;
 use strowger_model::security::access::{ADMIN, Author, Role, TokenSpec};
 use strowger_model::security::user::{UserChange, UserRow};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::Reader;

@@ -16,7 +16,7 @@ use strowger_model::command::{AuthoredCommand, Command};
 use strowger_model::ids::{AgentId, CallId, TokenId};
 use strowger_model::limits::TOKENS;
 use strowger_model::security::access::{ADMIN, Author, Role, TEAM_LEAD, TokenRow};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
 use strowger_platform::secrets::verify_secret;
 use strowger_state::State;

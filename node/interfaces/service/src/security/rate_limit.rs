@@ -10,7 +10,7 @@ use strowger_api::Action;
 use strowger_model::ids::ClientName;
 use strowger_model::limits::TOKENS;
 use strowger_model::security::access::Role;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::rate_limit::Buckets;
 
 use super::access_scope::AccessScope;

@@ -17,10 +17,10 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, LegId, QueueName};
 use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Site;
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 

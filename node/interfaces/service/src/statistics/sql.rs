@@ -11,7 +11,7 @@ use strowger_model::ports::Table;
 use strowger_model::security::access::Role;
 use strowger_model::site::PrivacyLevel;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::masking::Mask;
 use strowger_state::State;
 use strowger_supervisor::task;

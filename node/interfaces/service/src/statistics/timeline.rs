@@ -5,7 +5,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, LegRole};
 use strowger_model::conversation::ConversationRow;
 use strowger_model::ids::{AgentId, QueueName};
-use strowger_model::statistics::tally::{StatsEvent, Subject};
+use strowger_model::statistics::counters::{StatsEvent, Subject};
 use strowger_model::time::TimeMs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

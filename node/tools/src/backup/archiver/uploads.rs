@@ -21,7 +21,7 @@ use strowger_model::ports::Table;
 use strowger_model::recording::archive::{ArchiveObject, ArchivedGap};
 use strowger_model::recording::{AudioReplica, RecordingRow};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::object_store::{Archive, classify};
 use strowger_service::NodeContext;
 use tokio::sync::Mutex;

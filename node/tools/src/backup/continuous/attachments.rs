@@ -12,7 +12,7 @@ use strowger_model::command::codec::decode_command;
 use strowger_model::conversation::{AttachmentFile, ConversationChange};
 use strowger_model::ports::Table;
 use strowger_model::scan::scan_all;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_service::NodeContext;
 use tokio::runtime::Handle;
 

@@ -13,7 +13,7 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{BlobId, RecordingId};
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 
 use super::monitor::{REMEDY, lag_max};

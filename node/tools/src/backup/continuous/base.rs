@@ -11,7 +11,7 @@ use strowger_model::encoding::{decode_row, encode};
 use strowger_model::ids::{AttachmentId, NodeId, RecordingId};
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_state::State;
 

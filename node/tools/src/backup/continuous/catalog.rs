@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 
 use super::head::{Base, Checkpoint, Head};
 use super::repository::{Repository, fields, is_damage};

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use strowger_platform::continuous_backup::Progress;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use tokio::sync::watch;
 

@@ -17,7 +17,7 @@ use strowger_model::ids::BlobId;
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_platform::blobs::BlobStore;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_state::SharedState;
 
 use super::audio::{self, Audio};
@@ -27,7 +27,7 @@ use super::repository::is_damage;
 use crate::backup::export::{self, ExportedState};
 use crate::backup::later::LaterState;
 use crate::backup::limits;
-use crate::backup::messages::SampleCounts;
+use crate::backup::voicemail::SampleCounts;
 use crate::backup::restore::failed;
 
 /// Replays a timeline.

@@ -12,7 +12,7 @@ use strowger_model::encoding::encode;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::DAY_MS;
 use strowger_platform::continuous_backup::{Progress, Settings};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use strowger_cluster::copy::RowsFile;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::SealKey;
 
 use super::postcard::{self, raft};

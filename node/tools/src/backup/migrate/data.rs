@@ -10,7 +10,7 @@ use strowger_model::ports::{Machine, RowsRead};
 use strowger_model::time::TimeMs;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 
 use super::postcard::{self, raft};

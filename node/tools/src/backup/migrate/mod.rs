@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use strowger_cluster::copy::RowsWriter;
 use strowger_cluster::offline::split_key;
 use strowger_model::ports::Table;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::SealKey;
 

@@ -8,7 +8,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use strowger_model::time::TimeMs;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::object_store::Backend;
 
 use super::{RestoreOptions, Restored, failed, bootstrap_cluster, missing, prepare_data_dir, print_check, read_key_file, select_later};

@@ -9,7 +9,7 @@ use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
 use strowger_model::ports::Table;
 use strowger_model::voicemail::mailbox::VoicemailRow;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::RestoreOptions;
 use crate::backup::{Manifest, attachments};

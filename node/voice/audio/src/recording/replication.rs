@@ -24,7 +24,7 @@ use strowger_model::ports::{NodeNumber, Table};
 use strowger_model::recording::{AudioReplica, RecordingRow};
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::{SharedState, Wake};
 use strowger_supervisor::Inbox;
 use strowger_supervisor::task;

@@ -22,7 +22,7 @@ use strowger_model::ports::NodeNumber;
 use strowger_model::recording::RecordingRow;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::disk::DiskWatch;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::peer::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
 use strowger_state::{SharedState, Wake};
 use strowger_supervisor::Inbox;

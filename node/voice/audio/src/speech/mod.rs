@@ -3,6 +3,6 @@
 pub mod lexicon;
 pub mod limits;
 pub mod prompt_pack;
-pub mod sounds;
+pub mod cache;
 pub mod system_prompts;
 pub mod tts;

@@ -8,7 +8,7 @@ use strowger_model::ivr::speech::{self, Announcement, Language, PromptToken};
 use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
 use crate::speech::limits;
-use crate::speech::sounds::AudioCache;
+use crate::speech::cache::AudioCache;
 use crate::speech::system_prompts::{self, SystemPrompts};
 
 /// Optional prompts that only add a menu option. Omitting them is better than switching language.

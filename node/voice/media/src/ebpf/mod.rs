@@ -19,7 +19,7 @@
 
 mod assembler;
 mod interfaces;
-mod lane;
+mod entry;
 mod program;
 mod system;
 
@@ -34,8 +34,8 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use self::interfaces::{Interfaces, interface_index_for};
-use self::lane::RelayRecord;
-pub(crate) use self::lane::{PacketRun, RelayEntry};
+use self::entry::RelayRecord;
+pub(crate) use self::entry::{PacketRun, RelayEntry};
 use self::program::Maps;
 use self::system::{RelayIndexMap, RelayRecordMap};
 use crate::limits;

@@ -12,7 +12,7 @@ use super::assembler::Operation::{Add, And, Multiply, Move, ShiftLeft, ShiftRigh
 use super::assembler::Register::{R0, R1, R2, R3, R6, R7, R8, R9, R10};
 use super::assembler::Width::{U8, U16, U32, U64};
 use super::assembler::{Assembler, Atomic, Instruction, MemoryOperand, Operand, Register, Width};
-use super::lane::{ARRIVALS, IP_HEADER, OPEN, RelayRecord, RtpBase};
+use super::entry::{ARRIVALS, IP_HEADER, OPEN, RelayRecord, RtpBase};
 use crate::socket::TOS_VOICE;
 
 /// Registers for the `__sk_buff`, the relay record, its state, and the scratch memory.

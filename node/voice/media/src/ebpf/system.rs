@@ -10,7 +10,7 @@ use std::ptr::{self, NonNull};
 
 use super::Key;
 use super::assembler::Instruction;
-use super::lane::RelayRecord;
+use super::entry::RelayRecord;
 use super::program::Scratch;
 use crate::socket::owned_fd;
 

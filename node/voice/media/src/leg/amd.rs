@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::Leg;
 use crate::amd::{AmdDetector, AmdPhase, AmdResult, FRAME_SAMPLES};
-use crate::coder::Decoder;
+use crate::codec::Decoder;
 use crate::event::Event;
 use crate::types::Codec;
 use crate::worker::LegEventSink;

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use super::Leg;
-use super::keys::InbandDtmf;
+use super::digits::InbandDtmf;
 use crate::dtmf::ReceivedDigit;
 use crate::event::Event;
 use crate::g711::Law;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::Leg;
-use crate::coder;
+use crate::codec;
 use crate::received::ReceivedPacket;
 use crate::socket::SendBatch;
 use crate::worker::LegEventSink;
@@ -61,7 +61,7 @@ impl Leg {
         sink: &mut LegEventSink,
     ) {
         let sent = batch.push(target, |buffer| {
-            coder::copy_payload(bytes, buffer.get_mut(..bytes.len())?);
+            codec::copy_payload(bytes, buffer.get_mut(..bytes.len())?);
             Some(bytes.len())
         });
         self.count_sent(sent, bytes.len(), sink);

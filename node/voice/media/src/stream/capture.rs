@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{Emit, FRAME, FRAME_TIME, Frame, Output, SILENCE};
-use crate::coder::Decoder;
+use crate::codec::Decoder;
 use crate::g711::{self, Law};
 use crate::received::{OwnedPacket, ReceivedPacket};
 use crate::types::Codec;

@@ -16,7 +16,7 @@ use crossbeam_channel::Sender;
 use self::capture::Capture;
 use self::playout::Playout;
 pub use self::tap::Tap;
-use crate::coder::Encoder;
+use crate::codec::Encoder;
 use crate::g711::{self, Law};
 use crate::limits;
 use crate::received::ReceivedPacket;

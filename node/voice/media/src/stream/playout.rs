@@ -44,7 +44,7 @@ impl Playout {
                     break;
                 }
                 self.in_talkspurt = true;
-                let count = crate::coder::copy_payload(&audio[self.played..], &mut frame[filled..]);
+                let count = crate::codec::copy_payload(&audio[self.played..], &mut frame[filled..]);
                 filled += count;
                 self.played += count;
                 if self.played < audio.len() {

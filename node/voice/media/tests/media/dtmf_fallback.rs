@@ -3,7 +3,7 @@
 use std::f64::consts::TAU;
 use std::time::Duration;
 
-use strowger_kit::sound::coder::PhoneCodec;
+use strowger_kit::audio::codec::PhoneCodec;
 use strowger_media::{Codec, Event};
 
 use crate::impaired::rtp;

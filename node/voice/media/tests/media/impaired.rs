@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use strowger_kit::sound::coder::PhoneCodec;
+use strowger_kit::audio::codec::PhoneCodec;
 use strowger_media::stream::Tap;
 use strowger_media::{Codec, RecordingChunk};
 

@@ -1,6 +1,6 @@
 //! Opening and closing legs: errors are specific, and no port leaks.
 
-mod hostile;
+mod fuzz;
 
 use std::collections::HashSet;
 use std::time::Duration;

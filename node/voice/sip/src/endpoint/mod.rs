@@ -9,14 +9,14 @@ mod flood;
 mod handler;
 mod orphaned;
 mod receive;
-mod revival;
+mod restore;
 mod wire;
 
 pub use config::EndpointConfig;
 pub use handler::{FlowResolver, Handler, IncomingInvite, IncomingRequest, retry_after};
 pub(crate) use orphaned::OrphanBye;
 pub use orphaned::OrphanedInvite;
-pub use revival::RestoredInvite;
+pub use restore::RestoredInvite;
 
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, TrunkRouter, contact_of};

@@ -1,10 +1,10 @@
 //! The leg state machine: the parts common to UAC and UAS (in-dialog requests, termination, timers).
 
-use super::ending::ByeDelivery;
+use super::bye::ByeDelivery;
 use super::info::InfoQueue;
 use super::refer::Refer;
 use super::reliable::{EarlyDialog, ReliableProvisionals};
-use super::reminder::OkProbe;
+use super::ok_probe::OkProbe;
 use super::roaming::RequestSource;
 use super::uac::UacInvite;
 use super::uas::UasInvite;

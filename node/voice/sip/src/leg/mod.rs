@@ -13,14 +13,14 @@
 
 mod challenge;
 mod early_media;
-mod ending;
+mod bye;
 mod info;
 mod machine;
 mod redirect;
 mod refer;
 mod reinvite;
 mod reliable;
-mod reminder;
+mod ok_probe;
 mod roaming;
 mod session;
 mod uac;

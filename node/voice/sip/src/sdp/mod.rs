@@ -3,13 +3,13 @@
 //! The parser drops everything it does not interpret, and all outgoing SDP is generated from typed values. For
 //! offer/answer see [`answer`].
 
-mod browser;
+mod webrtc;
 mod crypto;
 mod fax;
 mod negotiate;
 mod text;
 
-pub use browser::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
+pub use webrtc::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
 pub use crypto::{CryptoAttribute, LocalSrtpKeys, SrtpPolicy, check_srtp_policy};
 pub use fax::{ErrorCorrection, RateManagement, T38Params};
 pub use negotiate::{
@@ -213,6 +213,6 @@ impl fmt::Display for Sdp {
 }
 
 #[cfg(test)]
-mod browser_tests;
+mod webrtc_tests;
 #[cfg(test)]
 mod tests;

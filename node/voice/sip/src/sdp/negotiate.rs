@@ -6,7 +6,7 @@
 
 use super::text::parse_origin;
 use super::{Direction, Media, Origin, Payload, Sdp, SrtpPolicy, T38Params};
-use super::{NegotiatedWebRtc, WebRtcAttributes, browser, crypto};
+use super::{NegotiatedWebRtc, WebRtcAttributes, webrtc, crypto};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -133,7 +133,7 @@ pub fn offer(local: &LocalMedia) -> String {
             let previous_payloads = previous_payloads.map_or(&[][..], |audio| &audio.payloads);
             let plain = audio_section(local, offer_payloads(local, previous_payloads), local.direction);
             match &local.webrtc {
-                Some(_) => browser::with_webrtc(local, plain, None),
+                Some(_) => webrtc::with_webrtc(local, plain, None),
                 None => crypto::with_offer_keys(plain, local),
             }
         }
@@ -171,7 +171,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
         return Ok(negotiated_fax(sdp, local, theirs, fax.clone()));
     }
     let chosen = match &local.webrtc {
-        Some(_) => browser::select_webrtc_media(&offer, local)?,
+        Some(_) => webrtc::select_webrtc_media(&offer, local)?,
         None => crypto::select_for_answer(&offer, local)?,
     };
     let theirs = chosen.section;
@@ -191,7 +191,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
     let direction = agreed_direction(local, theirs);
     let mut payloads = vec![payload(payload_type, codec)];
     payloads.extend(telephone_event.map(|number| telephone_event_payload(number, event_rate)));
-    let mut ours = browser::with_webrtc(local, audio_section(local, payloads, direction), Some(theirs));
+    let mut ours = webrtc::with_webrtc(local, audio_section(local, payloads, direction), Some(theirs));
     // Peers expect the answer to use the profile of their offer.
     if chosen.srtp.is_some() || theirs.protocol == "RTP/AVPF" {
         ours.protocol.clone_from(&theirs.protocol);
@@ -228,7 +228,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
         return Ok(negotiated_fax(String::new(), local, theirs, fax));
     }
     let theirs = answer.audio().ok_or(OfferRejection::NoAudio)?;
-    let webrtc = browser::negotiate_webrtc(local, theirs)?;
+    let webrtc = webrtc::negotiate_webrtc(local, theirs)?;
     let srtp = match &webrtc {
         Some(_) => None,
         None => crypto::keys_from_answer(theirs, local)?,

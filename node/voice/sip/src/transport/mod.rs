@@ -10,19 +10,19 @@ mod framer;
 mod guard;
 mod protocol;
 mod public;
-mod secure;
+mod tls;
 mod tcp;
-mod turns;
+mod handshake_limiter;
 mod udp;
 mod vacated;
-mod web;
+mod websocket;
 
 pub use framer::Framer;
 pub(crate) use guard::source_key;
 pub use guard::{Network, Peers, RateLimits, SourceRestriction};
 pub use protocol::{Ports, Protocol};
 pub use public::PublicAddress;
-pub use secure::{LocalCertResolver, TlsClient, TlsServer};
+pub use tls::{LocalCertResolver, TlsClient, TlsServer};
 pub use udp::FloodBudget;
 pub use vacated::VacatedListeners;
 
@@ -191,7 +191,7 @@ impl Transport {
             addresses: Mutex::default(),
             sockets: RwLock::default(),
             tcp: tcp::Connections::new(connections_max),
-            acceptor: certificate.and_then(secure::acceptor),
+            acceptor: certificate.and_then(tls::acceptor),
             port_conflicts: Mutex::default(),
             guard: FloodGuard::new(limits),
             fenced: AtomicBool::new(false),

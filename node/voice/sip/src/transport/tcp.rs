@@ -6,8 +6,8 @@
 
 use super::connections::{ConnectionInitiator, ConnectionTable, PeerVerification};
 use super::framer::{Frame, Framer};
-use super::turns::HandshakeLimiter;
-use super::{BindError, Flow, Protocol, SendStatus, Transport, TransportHandler, UNDELIVERED, secure, web};
+use super::handshake_limiter::HandshakeLimiter;
+use super::{BindError, Flow, Protocol, SendStatus, Transport, TransportHandler, UNDELIVERED, tls, websocket};
 use crate::limits;
 use crate::message::{self, HeaderName, Message, Method};
 use crate::stats::DropReason;
@@ -209,7 +209,7 @@ async fn handle_inbound(
             serve(transport, handler, flow, stream.into_split(), queue).await;
         }
         Protocol::Ws => {
-            Box::pin(web::serve_websocket(transport, handler, flow, stream, queue)).await;
+            Box::pin(websocket::serve_websocket(transport, handler, flow, stream, queue)).await;
         }
         Protocol::Tls | Protocol::Wss => {
             Box::pin(handle_inbound_tls(transport, handler, flow, stream, queue)).await;
@@ -230,7 +230,7 @@ async fn handle_inbound_tls(
     };
     // A certificate request would make browsers prompt the user.
     let expected = if flow.protocol.is_websocket() { Vec::new() } else { handler.tls_clients_at(flow.remote) };
-    let accepting = secure::accept(&acceptor, &expected, stream);
+    let accepting = tls::accept(&acceptor, &expected, stream);
     let accepting = transport.tcp.handshakes.run(accepting);
     let handshake = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
     let Ok(Ok(stream)) = handshake else {
@@ -238,9 +238,9 @@ async fn handle_inbound_tls(
         return remove_connection(&transport, &flow);
     };
     if flow.protocol.is_websocket() {
-        return web::serve_websocket(transport, handler, flow, stream, queue).await;
+        return websocket::serve_websocket(transport, handler, flow, stream, queue).await;
     }
-    let verification = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
+    let verification = tls::verify_peer(&expected, stream.get_ref().1.peer_certificates());
     transport.tcp.set_verification(&flow, verification);
     serve(transport, handler, flow, tokio::io::split(stream), queue).await;
 }
@@ -359,7 +359,7 @@ async fn connect(
         Protocol::Tls => match Box::pin(dial_tls(&handler, &flow, deadline)).await {
             Ok(stream) => {
                 let expected = handler.tls_clients_at(flow.remote);
-                let verification = secure::verify_peer(&expected, stream.get_ref().1.peer_certificates());
+                let verification = tls::verify_peer(&expected, stream.get_ref().1.peer_certificates());
                 transport.tcp.set_verification(&flow, verification);
                 let halves = tokio::io::split(stream);
                 return Box::pin(serve(transport, handler, flow, halves, queue)).await;
@@ -397,7 +397,7 @@ async fn dial_tls(
     let server = handler.tls_server_at(flow.remote).ok_or("not a TLS server of any trunk")?;
     let stream = tokio::time::timeout_at(deadline, dial(flow)).await.map_err(|_| "connection timed out")?;
     let stream = stream.map_err(|error| error.kind().to_string())?;
-    let outcome = tokio::time::timeout_at(deadline, secure::connect_tls(server, stream)).await;
+    let outcome = tokio::time::timeout_at(deadline, tls::connect_tls(server, stream)).await;
     let outcome = outcome.unwrap_or_else(|_| Err("no response from the server".to_owned()));
     handler.on_tls_handshake(flow.remote, outcome.as_ref().map(|_| ()).map_err(String::clone));
     outcome.map_err(|reason| format!("TLS handshake failed: {reason}"))

@@ -19,7 +19,7 @@ use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::ids::{CallId, LegId, NodeId, TrunkName};
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::message::Uri;
 use strowger_state::State;
 

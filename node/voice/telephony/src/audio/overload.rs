@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use strowger_media::{MediaWorkload, OpenError};
 use strowger_model::call::{Caller, Cause, Codec, ObservedLegState};
-use strowger_model::operations::condition::MEDIA_CPU_KEY;
+use strowger_model::operations::node_alarm::MEDIA_CPU_KEY;
 use strowger_model::site::Site;
 use strowger_platform::alarms::{Severity, wall};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::media_policy::MediaPolicy;
 use crate::Shared;

@@ -17,7 +17,7 @@ use strowger_actors::hint::Hint;
 use strowger_actors::placement::ActorId;
 use strowger_actors::trunk::health::QualitySample;
 use strowger_analytics::statistics::mos::MosHistogram;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_dialplan::party::party;
 use strowger_media::LegStats;
 use strowger_model::call::LegRole;
@@ -27,7 +27,7 @@ use strowger_model::call::quality::{
 use strowger_model::call::reconcile::Audio;
 use strowger_model::ids::{CallId, LegId, NodeId, TenantKey, TrunkName};
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_state::State;
 
 use crate::Shared;
@@ -419,7 +419,7 @@ pub fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
 
 /// Detects one-way audio, updates the alarms, and sends quality reports to the other nodes.
 pub async fn run(shared: Arc<Shared>) {
-    let mut interval = beat::aligned_interval(POLL_INTERVAL);
+    let mut interval = ticker::aligned_interval(POLL_INTERVAL);
     let mut alarmed = BTreeSet::new();
     let mut evaluated_at = Instant::now();
     loop {

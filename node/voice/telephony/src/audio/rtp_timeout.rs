@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_media::MediaError;
 use strowger_model::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
@@ -374,7 +374,7 @@ pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
 /// Probes the far ends of silent legs. One that does not know the dialog, or does not respond at all, has left the call
 /// (RFC 3261 §12.2.1.2).
 pub async fn run(shared: Arc<Shared>) {
-    let mut interval = beat::aligned_interval(POLL_INTERVAL);
+    let mut interval = ticker::aligned_interval(POLL_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
         interval.tick().await;

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use strowger_model::ids::NodeId;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::config::routing::HookConfig;
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_supervisor::task;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::ids::NodeId;
 use strowger_model::site::FailoverMode;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::message::format_host;
 use strowger_state::State;
 use tokio::net::UdpSocket;
@@ -66,7 +66,7 @@ pub async fn run(shared: Arc<Shared>) {
     let (mut failures, mut raised) = (ProbeFailures::default(), Vec::new());
     let port = shared.ports.udp;
     loop {
-        tokio::time::sleep_until(beat::aligned_deadline(PROBE_INTERVAL)).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(PROBE_INTERVAL)).await;
         let targets = remote_targets(&shared.state.read(), shared.node);
         let round = targets.into_iter().map(|target| async move {
             let response = tokio::time::timeout(PROBE_TIMEOUT, probe((target.address, port).into())).await;

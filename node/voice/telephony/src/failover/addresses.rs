@@ -20,7 +20,7 @@ use strowger_model::cluster::address::AddressRow;
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_model::command::Command;
 use strowger_model::ids::{LegId, NodeId};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::systemd::{self, WatchdogCheck};
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp;

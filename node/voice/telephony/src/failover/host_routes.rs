@@ -13,7 +13,7 @@ use rtnetlink::Handle;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::sync::Mutex;
 use tracing::{debug, warn};
 

@@ -6,14 +6,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::cluster::host::{BackupStatus, DiskStatus, HostReport};
 use strowger_model::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
 use strowger_platform::disk::STORE_HEADROOM;
-use strowger_platform::erasure_marks::AWAITS_POSTGRES;
-use strowger_platform::fault::code;
+use strowger_platform::tombstones::AWAITS_POSTGRES;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::debug;
@@ -104,7 +104,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
         }
         let has_ample_space = shared.disk.free_bytes().is_some_and(|free| free >= AMPLE_FREE_BYTES);
         let pause = if is_reported && has_ample_space { IDLE_POLL_INTERVAL } else { POLL_INTERVAL };
-        tokio::time::sleep_until(beat::aligned_deadline(pause)).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(pause)).await;
     }
 }
 

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::membership::{ClusterJobs, LIVENESS_POLL_INTERVAL, Membership, PROPOSE_TIMEOUT};
 use strowger_actors::wake::WakeHub;
-use strowger_cluster::{Cluster, Liveness, beat};
+use strowger_cluster::{Cluster, Liveness, ticker};
 use strowger_dialplan::business_hours;
 use strowger_model::command::Command;
 use strowger_model::ids::{NodeId, TenantId};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::systemd::{self, WatchdogCheck};
 use tracing::{debug, info, warn};
 
@@ -66,7 +66,7 @@ impl Membership for Member {
     }
 
     fn coalesced_deadline(&self, pause: Duration) -> tokio::time::Instant {
-        beat::aligned_deadline(pause)
+        ticker::aligned_deadline(pause)
     }
 
     fn now(&self) -> TimeMs {
@@ -130,7 +130,7 @@ async fn run_membership(shared: Arc<Shared>, jobs: ClusterJobs) {
             _ = applied.changed(), if is_catching_up => {}
             // A lagging receiver loses events but no state, since it rechecks immediately.
             _ = events.recv() => {}
-            () = tokio::time::sleep_until(beat::aligned_deadline(LIVENESS_POLL_INTERVAL)) => {}
+            () = tokio::time::sleep_until(ticker::aligned_deadline(LIVENESS_POLL_INTERVAL)) => {}
         }
     }
 }
@@ -220,7 +220,7 @@ async fn enforce_lease(shared: Arc<Shared>) {
         } else if remaining <= LEASE_POLL_INTERVAL {
             tokio::time::sleep(remaining).await;
         } else {
-            tokio::time::sleep_until(beat::aligned_deadline(LEASE_POLL_INTERVAL)).await;
+            tokio::time::sleep_until(ticker::aligned_deadline(LEASE_POLL_INTERVAL)).await;
         }
     }
 }

@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use strowger_actors::wake::WakeHub;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::cluster::address::AddressRow;
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_platform::config::routing::RoutingConfig;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 
 use super::address_hook::HookOwner;
@@ -57,7 +57,7 @@ pub(crate) async fn maintain(shared: Arc<Shared>) {
             renewed_at = Instant::now();
             shared.host_routes.renew(has_lease).await;
         }
-        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL_INTERVAL } else { POLL_INTERVAL })).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(if is_idle { RENEWAL_INTERVAL } else { POLL_INTERVAL })).await;
     }
 }
 
@@ -101,7 +101,7 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
             }
             sessions = BgpSessions::new(BGP_PORT);
         }
-        tokio::time::sleep_until(beat::aligned_deadline(POLL_INTERVAL)).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(POLL_INTERVAL)).await;
     }
 }
 

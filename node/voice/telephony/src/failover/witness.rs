@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_cluster::{Liveness, beat};
+use strowger_cluster::{Liveness, ticker};
 use strowger_model::ids::NodeId;
 use tracing::info;
 
@@ -23,7 +23,7 @@ const LAST_SERVER_GRACE: Duration = Duration::from_secs(30);
 pub(super) async fn yield_leadership(shared: Arc<Shared>) {
     let mut due = Instant::now() + SETTLE_TIME;
     loop {
-        tokio::time::sleep_until(beat::aligned_deadline(POLL_INTERVAL)).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(POLL_INTERVAL)).await;
         let now = Instant::now();
         if !shared.cluster.is_caught_up_leader() {
             due = due.max(now + SETTLE_TIME);

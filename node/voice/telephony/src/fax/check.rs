@@ -6,7 +6,7 @@ use std::time::Duration;
 use strowger_actors::wake::WakeHub;
 use strowger_media::fax::{FaxError, Program};
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 
 use crate::Shared;

@@ -15,7 +15,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::fax::{FaxAttempt, FaxChange, header, subject};
 use strowger_model::ids::{AccountId, CallId, TenantId};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use tracing::{info, warn};
 
 use crate::Shared;

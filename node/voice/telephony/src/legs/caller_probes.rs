@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::Legs;
 use strowger_actors::probe::is_reachable;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::call::Cause;
 use strowger_model::ids::LegId;
 use strowger_sip::dialog::Dialog;
@@ -86,7 +86,7 @@ impl LegTable {
 /// Continuously checks for callers whose phone is dead.
 pub async fn watch_callers(shared: Arc<Shared>) {
     let (mut probes, mut acks) = (ProbeSchedule::default(), ProbeSchedule::default());
-    let mut interval = beat::aligned_interval(POLL_INTERVAL);
+    let mut interval = ticker::aligned_interval(POLL_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
         interval.tick().await;

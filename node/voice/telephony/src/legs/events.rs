@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::call::Cause;
 use strowger_model::ids::LegId;
 use strowger_sip::leg::{LegEndedBy, LegEvent as SipEvent};
@@ -40,7 +40,7 @@ const REDELIVERY_INTERVAL: Duration = Duration::from_secs(1);
 /// Redelivers events that were buffered while their call had no actor. A failed actor is restarted, and its replacement
 /// must learn of any hangups in between. Never returns.
 pub async fn redeliver_buffered(shared: Arc<Shared>) {
-    let mut interval = beat::aligned_interval(REDELIVERY_INTERVAL);
+    let mut interval = ticker::aligned_interval(REDELIVERY_INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
         interval.tick().await;

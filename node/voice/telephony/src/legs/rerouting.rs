@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::Legs;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::call::{Cause, LegRole};
 use strowger_model::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
@@ -56,7 +56,7 @@ impl LegTable {
 
 pub async fn watch_relayed_legs(shared: Arc<Shared>) {
     let node_legs = NodeLegs::new(Arc::clone(&shared));
-    let (mut attempts, mut interval) = (ProbeSchedule::default(), beat::aligned_interval(POLL_INTERVAL));
+    let (mut attempts, mut interval) = (ProbeSchedule::default(), ticker::aligned_interval(POLL_INTERVAL));
     loop {
         shared.legs.wait_non_empty().await;
         interval.tick().await;

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::ids::LegId;
 use strowger_model::pbx::registration::Binding;
 use strowger_sip::message::Uri;
@@ -50,7 +50,7 @@ impl LegEntry {
 
 /// Follows re-registrations, and commits the checkpoints that were deferred.
 pub async fn watch_roaming(shared: Arc<Shared>) {
-    let mut interval = beat::aligned_interval(INTERVAL);
+    let mut interval = ticker::aligned_interval(INTERVAL);
     loop {
         shared.legs.wait_non_empty().await;
         interval.tick().await;

@@ -14,7 +14,7 @@ use strowger_media::{Engine, LegStats};
 use strowger_model::call::Cause;
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::srtp::{MediaKind, Rollover, SrtpKeys};
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_platform::secrets::Vault;
 use tokio::time::MissedTickBehavior;
 

@@ -13,7 +13,7 @@ use strowger_model::ids::{Extension, TenantKey};
 use strowger_model::pbx::registration::Binding;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::SipPorts;

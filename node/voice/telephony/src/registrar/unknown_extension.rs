@@ -15,7 +15,7 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::egress::is_internal;
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_state::State;
 
 use crate::security::auth::has_own_login;

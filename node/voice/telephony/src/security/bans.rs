@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use smart_default::SmartDefault;
 use strowger_actors::wake::WakeHub;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::command::Command;
 use strowger_model::limits::SUSPECTS_PER_COMMAND;
 use strowger_model::security::ban::{BanLevel, BanReason, Suspect, source_of};
@@ -128,7 +128,7 @@ fn reaches_threshold<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, k
 /// Reports this node's suspects, and enforces the replicated bans. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
-    let mut interval = beat::aligned_interval(REPORT_INTERVAL);
+    let mut interval = ticker::aligned_interval(REPORT_INTERVAL);
     apply_bans(&shared);
     loop {
         tokio::select! {

@@ -19,7 +19,7 @@ use strowger_model::call::data::Variables;
 use strowger_model::ids::{CallId, TenantId};
 use strowger_model::site::StreamSpec;
 use strowger_platform::failure::redact;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::runtime::SideRuntime;
 use tokio::sync::Notify;
 use tokio::time::Instant;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::endpoint::Endpoint;
 use tracing::{info, warn};
 

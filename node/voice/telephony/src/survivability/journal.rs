@@ -14,7 +14,7 @@ use strowger_model::crm::Direction;
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::CallId;
 use strowger_platform::durable;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tokio::task::spawn_blocking;
 use tracing::{error, info};
 

@@ -19,7 +19,7 @@ use strowger_model::limits::ACK_LATE_MS;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, wall};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::limits::SHORT_ACK_TIMEOUT;
 use strowger_sip::transport::{Flow, Protocol};
 

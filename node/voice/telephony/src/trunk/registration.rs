@@ -16,7 +16,7 @@ use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
 use strowger_model::command::{Command, RegistrarReport};
 use strowger_model::ids::{TenantKey, TrunkName};
-use strowger_platform::fault::printable;
+use strowger_platform::operator_error::printable;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::message::{HeaderName, Request, Response, Scheme, Uri};
 use strowger_sip::registrant::{self, Registrant, RegistrationState};

@@ -19,7 +19,7 @@ use strowger_model::site::EncryptionPolicy;
 use strowger_model::time::TimeMs;
 use strowger_model::trunk::is_carrier_rejection;
 use strowger_platform::alarms::{NodeAlarms, wall};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::transport::UNDELIVERED;
 use strowger_state::State;
@@ -307,7 +307,7 @@ pub async fn run(shared: Arc<Shared>) {
 
 #[cfg(test)]
 mod tests {
-    use strowger_model::operations::condition::NodeAlarm;
+    use strowger_model::operations::node_alarm::NodeAlarm;
     use strowger_model::site::row::SiteRow;
     use strowger_model::site::{ExtensionSpec, Site, TrunkSpec};
 

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::call::Caller;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_sip::transport::Flow;
 
 use crate::Shared;
@@ -66,7 +66,7 @@ pub async fn run(shared: Arc<Shared>) {
         if shared.routes.0.lock().is_empty() {
             shared.routes.1.notified().await;
         }
-        tokio::time::sleep_until(beat::aligned_deadline(CHECK_INTERVAL)).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(CHECK_INTERVAL)).await;
         let (routes, node) = (shared.routes.0.lock().clone(), shared.node);
         for route in routes {
             let Some(reason) = route.error() else {

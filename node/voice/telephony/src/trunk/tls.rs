@@ -13,7 +13,7 @@ use rustls::client::ResolvesClientCert;
 use rustls_pki_types::CertificateDer;
 use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_model::site::{Site, TrunkSpec};
-use strowger_platform::fault::printable;
+use strowger_platform::operator_error::printable;
 use strowger_platform::http_client::{parse_ca_certificates, system_roots};
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol, TlsClient, TlsServer};

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_state::State;
 
 use crate::limits;
@@ -75,7 +75,7 @@ mod tests {
     use std::sync::Arc;
 
     use strowger_model::ids::TenantId;
-    use strowger_model::operations::condition::NodeAlarm;
+    use strowger_model::operations::node_alarm::NodeAlarm;
     use strowger_model::site::row::SiteRow;
 
     use super::*;

@@ -11,7 +11,7 @@ use strowger_model::ids::Extension;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::{code, printable};
+use strowger_platform::operator_error::{code, printable};
 use strowger_state::State;
 
 use super::carrier;

@@ -1,12 +1,12 @@
 //! RFC 5359 services other than transfers.
 
 use strowger_tests::cluster::MUSIC_HZ;
-use strowger_tests::phone::lamp::BlfState;
+use strowger_tests::phone::blf::BlfState;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, segments, connect};
+use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, segments, connect};
 use crate::failover::reinvite::assert_tone;
 
 pub(super) fn flows() -> Vec<Flow> {

@@ -11,7 +11,7 @@ use strowger_tests::phone::{Call, Phase, Phone, CallView};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, external_phone, segments, connect};
+use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, external_phone, segments, connect};
 use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PARK_SLOT, QUEUE};
 use crate::failover::reinvite::{auto_answer, assert_tone};
 

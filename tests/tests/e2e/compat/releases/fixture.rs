@@ -12,7 +12,7 @@ use strowger_tests::daemon::{self, Daemon};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use tempfile::TempDir;
 
 use super::cti;
@@ -84,7 +84,7 @@ impl Fixture {
     }
 
     pub fn start_with(&self, home: &str, environment: &[(&str, &str)]) -> Daemon {
-        let mut command = programs::strowgerd();
+        let mut command = binaries::strowgerd();
         command
             .envs(self.clock.clone())
             .env("STROWGER__LISTEN__AMI", cti::AMI_PORT.to_string())
@@ -99,7 +99,7 @@ impl Fixture {
 
     /// A file of this fixture in the repository.
     pub fn committed(&self, name: &str) -> PathBuf {
-        programs::fixture("fixtures").join(&self.format).join(name)
+        binaries::fixture("fixtures").join(&self.format).join(name)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -121,7 +121,7 @@ impl Fixture {
     /// Returns exit code, stdout and stderr.
     pub fn try_run(&self, program: &str, arguments: &str) -> (i32, String, String) {
         let mut command = match program {
-            "strowger" | "strowgerd" => Command::new(programs::path(program)),
+            "strowger" | "strowgerd" => Command::new(binaries::path(program)),
             _ => Command::new(program),
         };
         command
@@ -129,7 +129,7 @@ impl Fixture {
             .envs(self.clock.clone())
             .env("STROWGER_API", API)
             .args(shlex::split(arguments).expect("balanced quotes"));
-        programs::run(&mut command)
+        binaries::run(&mut command)
     }
 
     pub fn run(&self, program: &str, arguments: &str) -> String {

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use strowger_tests::api::Api;
-use strowger_tests::{daemon, manual, programs};
+use strowger_tests::{daemon, manual, binaries};
 
 use super::cti::Protocol;
 
@@ -199,8 +199,8 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
 
 fn run(line: &str) -> (i32, String, String) {
     let mut words = line.split_whitespace();
-    let program = programs::path(words.next().expect("a program"));
-    programs::run(Command::new(program).args(words))
+    let program = binaries::path(words.next().expect("a program"));
+    binaries::run(Command::new(program).args(words))
 }
 
 /// True if the argument parser knows this command and flag. Nothing is executed.
@@ -214,9 +214,9 @@ fn accepts(command: &str, flag: &str) -> bool {
 fn node_key_error(key: &str) -> String {
     let dir = tempfile::tempdir().expect("temp dir");
     let variable = format!("STROWGER__{}", key.replace('.', "__").to_uppercase());
-    let mut command = programs::strowgerd();
+    let mut command = binaries::strowgerd();
     command.env(variable, "{}").args(["run", "--config"]);
-    programs::run(command.arg(daemon::node_file(dir.path(), 1))).2
+    binaries::run(command.arg(daemon::node_file(dir.path(), 1))).2
 }
 
 #[test]

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
 use strowger_tests::poll::poll_until;
-use strowger_tests::{programs, tone};
+use strowger_tests::{binaries, tone};
 
 use super::cti::Protocol;
 use super::fixture::{Fixture, USER_PASSWORD, response, send};
@@ -226,7 +226,7 @@ fn write_archive(fixture: &Fixture) {
 
 /// A data file of the recorder.
 fn input(name: &str) -> String {
-    let file = programs::fixture("tests/e2e/compat/releases/record").join(name);
+    let file = binaries::fixture("tests/e2e/compat/releases/record").join(name);
     std::fs::read_to_string(file).expect("in the repository")
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::fixture::Fixture;
 
@@ -33,7 +33,7 @@ pub type Counts<'a> = BTreeMap<&'a str, u64>;
 
 /// The names of `Table::ALL`, from the sources.
 pub fn declared() -> Vec<String> {
-    let file = programs::repository().join("cluster/port/src/lib.rs");
+    let file = binaries::repository().join("cluster/port/src/lib.rs");
     let text = std::fs::read_to_string(file).expect("readable source file");
     let (_, tables) = text.split_once("\ntables! {").expect("the declaration");
     let lines = tables.lines().take_while(|line| *line != "}");

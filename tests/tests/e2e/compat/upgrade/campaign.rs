@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, secret};
-use strowger_tests::apart::{NetnsCluster, floating, nth_phone_ip};
+use strowger_tests::netns_cluster::site::{Site, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 

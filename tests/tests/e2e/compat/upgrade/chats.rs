@@ -6,8 +6,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_tests::apart::NetnsCluster;
-use strowger_tests::apart::site::Site;
+use strowger_tests::netns_cluster::NetnsCluster;
+use strowger_tests::netns_cluster::site::Site;
 use strowger_tests::api::Api;
 use strowger_tests::chat::Visitor;
 use strowger_tests::poll::{DEADLINE, eventually};

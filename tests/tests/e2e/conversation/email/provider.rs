@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use tempfile::TempDir;
 
 use crate::operations::http_proxy::{Server, self_signed, shell, run_ok};
@@ -40,7 +40,7 @@ impl Provider {
 
     /// Like [`Self::start`], with another cluster constructor.
     pub fn start_on(cluster: fn(&str) -> Cluster) -> (Cluster, Self) {
-        run_ok(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
+        run_ok(Command::new(binaries::repository().join("packaging/setup.sh")).arg("imap"));
         let cluster = cluster("basic.toml");
         let provider = Self::listen(&cluster.site_dir(), "127.0.0.1");
         (cluster, provider)
@@ -50,9 +50,9 @@ impl Provider {
     pub fn listen(site: &Path, ip: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         self_signed(directory.path(), "mail", &format!("IP:{ip}"));
-        let template = programs::fixture("fixtures/dovecot.conf");
+        let template = binaries::fixture("fixtures/dovecot.conf");
         run_ok(shell(directory.path(), PREPARE).env("TEMPLATE", template).env("SITE", site));
-        let script = format!("python3 '{}'", programs::fixture("fixtures/mail-provider.py").display());
+        let script = format!("python3 '{}'", binaries::fixture("fixtures/mail-provider.py").display());
         let _smtp = Server::start(directory.path(), &script, "127.0.0.1:1580");
         let mut provider = Self { dovecot: None, _smtp, directory, delivered: AtomicU32::new(0) };
         provider.start_imap();
@@ -69,7 +69,7 @@ impl Provider {
 
     /// Starts the IMAP proxy on port 1144 that injects faults.
     pub(super) fn start_proxy(&self) -> Server {
-        let script = programs::fixture("fixtures/imap-faults.py");
+        let script = binaries::fixture("fixtures/imap-faults.py");
         let command = format!("python3 '{}'", script.display());
         Server::start(self.directory.path(), &command, "127.0.0.1:1144")
     }

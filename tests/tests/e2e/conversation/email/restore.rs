@@ -5,7 +5,7 @@ use strowger_tests::channel_failover;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::provider::Provider;
 use super::{ACCOUNT, PASSWORD, configure, field, mail, expect_received, start_text_campaign};
@@ -52,7 +52,7 @@ fn restore_resends_no_mail_and_keeps_erasures() {
     let api = node.api();
     let cli = |command: &str| {
         let token = file.with_file_name("data/admin.token");
-        programs::run(cluster.client().env("STROWGER_TOKEN_FILE", token).args(command.split(' ')))
+        binaries::run(cluster.client().env("STROWGER_TOKEN_FILE", token).args(command.split(' ')))
     };
     let texts = || Value::from(channel_failover::messages(&api, "email").unwrap_or_default()).to_string();
     let status = succeed(cli("restore status"));

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::fixture;
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::binaries::fixture;
+use strowger_tests::deb_package::DebPackage;
 
 use super::client::{Client, LIBRARIES, Message};
 use super::{CALLER, Phones, dialplan, follower, headers, start};

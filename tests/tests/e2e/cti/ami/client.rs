@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 
 use serde_json::Value;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs::fixture;
+use strowger_tests::binaries::fixture;
 
 /// Headers by lower-case name.
 pub type Message = BTreeMap<String, String>;

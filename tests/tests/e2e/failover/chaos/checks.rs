@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use strowger_tests::apart::NetnsCluster;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::poll::poll_until;
 
 use super::TIMEOUT;

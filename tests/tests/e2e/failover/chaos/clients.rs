@@ -12,10 +12,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_tests::apart::NetnsCluster;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::api::Api;
-use strowger_tests::dice::SeededRng;
-use strowger_tests::history::{self, Access, Operation};
+use strowger_tests::rng::SeededRng;
+use strowger_tests::linearizability::{self, Access, Operation};
 use strowger_tests::poll::{eventually, poll_until};
 
 use super::TIMEOUT;
@@ -181,7 +181,7 @@ impl Clients {
             // A write of unknown outcome may take effect between the reads from two nodes.
             let is_settled = operations.iter().chain(&late).all(|operation| operation.ended.is_some());
             operations.extend(late);
-            if let Err(error) = history::check(&last_values[n], &operations) {
+            if let Err(error) = linearizability::check(&last_values[n], &operations) {
                 failures.push(format!("register {key} is not linearizable: {error}"));
             }
             if is_settled && node_values.iter().any(|values| values[n] != node_values[0][n]) {
@@ -219,7 +219,7 @@ impl Clients {
                 last = sign_in_value(row["state"] != "signed_out" && row["next_sign_out"] != true);
                 operations.push(Operation { started, ended: Some(Instant::now()), access: Access::Read(last.clone()) });
             }
-            reason = history::check(&before, &operations).err();
+            reason = linearizability::check(&before, &operations).err();
             reason.is_none().then_some(last)
         });
         match consistent {

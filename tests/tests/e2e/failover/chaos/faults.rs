@@ -5,9 +5,9 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::{NetnsCluster, service};
+use strowger_tests::netns_cluster::{NetnsCluster, service};
 use strowger_tests::cluster::node_number;
-use strowger_tests::dice::SeededRng;
+use strowger_tests::rng::SeededRng;
 use strowger_tests::poll::eventually;
 
 use super::TIMEOUT;

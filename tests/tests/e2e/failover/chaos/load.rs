@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use strowger_tests::apart::site::secret;
-use strowger_tests::apart::{NetnsCluster, nth_phone_ip};
-use strowger_tests::dice::SeededRng;
+use strowger_tests::netns_cluster::site::secret;
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
+use strowger_tests::rng::SeededRng;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{eventually, poll_until};
 

@@ -10,9 +10,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::NetnsCluster;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::api::Api;
-use strowger_tests::dice::SeededRng;
+use strowger_tests::rng::SeededRng;
 
 use super::TIMEOUT;
 

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::site::{Site, passwords};
-use strowger_tests::apart::{NetnsCluster, service};
-use strowger_tests::dice::SeededRng;
+use strowger_tests::netns_cluster::site::{Site, passwords};
+use strowger_tests::netns_cluster::{NetnsCluster, service};
+use strowger_tests::rng::SeededRng;
 use strowger_tests::network::lock_full_load;
 use strowger_tests::poll::poll_until;
 

@@ -13,9 +13,9 @@ mod workload;
 
 use std::time::{Duration, Instant};
 
-use strowger_tests::apart::site::passwords;
-use strowger_tests::apart::{NetnsCluster, service};
-use strowger_tests::dice::SeededRng;
+use strowger_tests::netns_cluster::site::passwords;
+use strowger_tests::netns_cluster::{NetnsCluster, service};
+use strowger_tests::rng::SeededRng;
 
 use self::backup::Backup;
 use self::resources::Usage;

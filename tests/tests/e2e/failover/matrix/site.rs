@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use strowger_tests::apart::site::{Site, FailoverMode};
-use strowger_tests::apart::{floating, service};
+use strowger_tests::netns_cluster::site::{Site, FailoverMode};
+use strowger_tests::netns_cluster::{floating, service};
 
 /// Each queue's number, its only agent, and that agent's extension.
 const QUEUES: [(&str, &str, &str); 6] = [

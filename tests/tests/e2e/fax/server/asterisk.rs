@@ -4,7 +4,7 @@ use std::fs;
 
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::unpacked::DebPackage;
+use strowger_tests::deb_package::DebPackage;
 
 use super::{pages, received, send, start};
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use strowger_media::fax::link::{MESSAGE_BYTES_MAX, Message};
 use strowger_media::fax::{FaxError, Modem, Program, Settings};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::pages;
 
 pub fn program() -> Program {
-    Program(programs::path("strowgerd"))
+    Program(binaries::path("strowgerd"))
 }
 
 /// A sender and a receiver on an audio line.

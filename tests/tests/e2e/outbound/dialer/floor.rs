@@ -10,7 +10,7 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 use strowger_tests::rtp::RtpPump;
 
 use super::{CARRIER, number, phone};
@@ -98,7 +98,7 @@ impl Floor {
     fn run(&self, line: &str) -> String {
         let mut command = self.cluster.client();
         command.env("STROWGER_TOKEN_FILE", self.path("supervisor.token")).current_dir(self.cluster.site_dir());
-        let (code, output, error) = programs::run(command.args(line.split_whitespace()));
+        let (code, output, error) = binaries::run(command.args(line.split_whitespace()));
         assert_eq!(code, 0, "{line}: {output}{error}");
         output
     }

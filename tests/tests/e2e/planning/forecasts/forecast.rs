@@ -3,7 +3,7 @@
 use jiff::ToSpan;
 use jiff::civil::{DateTime, date};
 use serde_json::Value;
-use strowger_tests::programs::strowger;
+use strowger_tests::binaries::strowger;
 
 use super::{assert_near, run_offline, run_with_csv};
 

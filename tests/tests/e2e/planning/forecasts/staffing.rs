@@ -1,6 +1,6 @@
 //! The Erlang models against values that pyworkforce 0.5.4 confirms.
 
-use strowger_tests::programs::strowger;
+use strowger_tests::binaries::strowger;
 
 use super::{assert_near, run_offline, run_with_csv};
 

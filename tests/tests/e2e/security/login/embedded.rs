@@ -7,7 +7,7 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::{PASSWORD, WebClient, cli, invitation_secret, sso};
 
@@ -16,7 +16,7 @@ const ADD_USER: &str = "user add ann --role agent --agent a1";
 
 /// The host page, its frame and the login popup.
 fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
-    let example = programs::repository().join("docs/integrators/embedded-desktop.html");
+    let example = binaries::repository().join("docs/integrators/embedded-desktop.html");
     let example = std::fs::read_to_string(example).expect("the example");
     browser::serve_page("127.0.0.1:8099", &example.replace("http://127.0.0.1:8080", cluster.api(1).base()));
     let mut host = Browser::start(chromium, (1_100, 760));

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::{WebClient, cli, base_urls, invitation_secret, stdout};
 
@@ -34,7 +34,7 @@ pub(super) fn authenticate(base: &str, subject: &str, login: Value) -> (WebClien
 
 /// A cluster that trusts the provider, and the path of the provider's module.
 pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
-    let module = stdout(Command::new(programs::repository().join("packaging/setup.sh")).arg("oidc"));
+    let module = stdout(Command::new(binaries::repository().join("packaging/setup.sh")).arg("oidc"));
     let cluster = Cluster::sized_with_env(nodes, site, |dir| {
         let file = dir.join("oidc.secret");
         std::fs::write(&file, "s3:cr+et %\n").expect("a writable directory");
@@ -46,7 +46,7 @@ pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
 
 pub(super) fn start_provider(module: &str, base: &str) -> Child {
     let provider = Command::new("node")
-        .arg(programs::repository().join("tests/fixtures/oidc-provider.mjs"))
+        .arg(binaries::repository().join("tests/fixtures/oidc-provider.mjs"))
         .args([module, "9400", &format!("{base}/login/callback")])
         .stdin(Stdio::piped())
         .spawn()

@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 use strowger_api::{EditOp, SiteEdit};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::forbidden;
 use super::scope::Scope;

@@ -4,7 +4,7 @@ use serde_json::Value;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{Subscriber, strip_separators};
 use strowger_model::ids::{ClientName, QueueName};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::campaign_limits::{self, inherited};
 use super::scope::Scope;

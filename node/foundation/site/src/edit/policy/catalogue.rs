@@ -2,7 +2,7 @@
 
 use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects, SiteSection};
 use strowger_model::site::Target;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::client_admin::is_owned;
 use super::scope::Scope;

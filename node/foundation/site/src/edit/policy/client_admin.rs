@@ -6,7 +6,7 @@ use serde_json::Value;
 use strowger_api::{EditOp, SiteEdit};
 use strowger_model::ids::ClientName;
 use strowger_model::site::{PrivacyLevel, Site};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::{Editor, forbidden};
 use crate::edit::{Draft, Files, Objects, Values, schema, string};

@@ -8,7 +8,7 @@ use serde_json::Value;
 use strowger_model::ids::{AgentId, Extension, QueueName};
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{IvrTarget, Script, Site, Target};
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use super::{Editor, Snapshot, TARGET_KEYS, snapshot};
 use crate::describe;

@@ -6,7 +6,7 @@ use strowger_model::ivr::flow::MenuAnswer;
 
 use super::*;
 use crate::ParsedSite;
-use crate::walk::{SimulatedCaller, find_script, simulate};
+use crate::simulation::{SimulatedCaller, find_script, simulate};
 
 const OFFICE: &str = r#"
 [[extension]]

@@ -9,7 +9,7 @@ use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 
-use super::board::cached_json;
+use super::supervisor_dashboard::cached_json;
 
 pub async fn agents(reader: Reader, Query(query): Query<AgentQuery>) -> Result<Response, ApiError> {
     let queue = reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?;

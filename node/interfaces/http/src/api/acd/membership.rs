@@ -9,7 +9,7 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::set_audit_target;
 
-use super::loans::may_assign;
+use super::temporary_assignments::may_assign;
 
 /// Authorises a membership command and translates it to a core action; `None` for any other command.
 pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Option<Action>, ApiError> {

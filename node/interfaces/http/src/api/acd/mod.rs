@@ -1,9 +1,9 @@
 //! ACD: agents, queues, callbacks and workforce planning.
 
 pub mod agents;
-pub mod board;
+pub mod supervisor_dashboard;
 pub mod callbacks;
-pub mod loans;
+pub mod temporary_assignments;
 pub mod membership;
 pub mod outages;
 pub mod planning;
@@ -14,8 +14,8 @@ routes! {
     agent_show => agents::agent,
     queue_list => queues::queues,
     queue_show => queues::queue,
-    queue_add_agent => loans::start_temporary_assignment,
-    queue_remove_agent => loans::end_temporary_assignment,
+    queue_add_agent => temporary_assignments::start_temporary_assignment,
+    queue_remove_agent => temporary_assignments::end_temporary_assignment,
     callback_list => callbacks::callbacks,
     callback_cancel => callbacks::cancel,
     forecast => planning::forecast_calls,
@@ -24,10 +24,10 @@ routes! {
     shift_remove => planning::remove_shifts,
     shift_coverage => planning::shift_coverage,
     shift_adherence => planning::shift_adherence,
-    overview => board::overview,
-    dashboard => board::show,
-    live => board::live,
-    abandoned_caller_list => board::abandoned_callers,
+    overview => supervisor_dashboard::overview,
+    dashboard => supervisor_dashboard::show,
+    live => supervisor_dashboard::live,
+    abandoned_caller_list => supervisor_dashboard::abandoned_callers,
     outage_list => outages::list,
     outage_start => outages::start,
     outage_end => outages::end,

@@ -152,6 +152,6 @@ fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), ApiError> 
         );
         ApiError::bad_request("invalid or oversized audio file", &next)
     })?;
-    let clip = strowger_site::sound::decode(&file.name, &bytes)?;
+    let clip = strowger_site::audio::decode(&file.name, &bytes)?;
     Ok((file.name, clip.duration_ms(), clip.to_wav()))
 }

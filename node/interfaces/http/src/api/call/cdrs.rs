@@ -23,7 +23,7 @@ use strowger_model::site::Site;
 use strowger_model::statistics::counted::DrillDownStat;
 use strowger_model::statistics::statement::StatementStat;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::call::cdr_search::facets::{self, Facets};
 use strowger_service::call::cdr_search::{CdrSearchFilter, NumberFilter, Order};
 use strowger_service::clients::billing::StatementCalls;

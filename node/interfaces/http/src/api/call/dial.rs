@@ -8,7 +8,7 @@ use strowger_model::command::{Command, Dial, Reply};
 use strowger_model::ids::{CallId, Extension, TenantId};
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;

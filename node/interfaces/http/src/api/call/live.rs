@@ -5,7 +5,7 @@ use axum::extract::{Path, Query};
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_api as api;
 use strowger_api::ops::CallQuery;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;

@@ -9,7 +9,7 @@ pub mod history_page;
 pub mod ladder;
 pub mod live;
 pub mod transfer;
-pub mod why;
+pub mod explain;
 
 routes! {
     call_list => live::calls,
@@ -30,8 +30,8 @@ routes! {
     call_data => actions::data,
     call_record => actions::record,
     call_monitor => actions::monitor,
-    call_routing_decisions => why::routing_decisions,
-    call_summary => why::explain_call,
+    call_routing_decisions => explain::routing_decisions,
+    call_summary => explain::explain_call,
     call_ladder => ladder::ladder,
     cdr_list => cdrs::cdrs,
     cdr_page => cdrs::page,

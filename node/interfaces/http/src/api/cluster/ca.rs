@@ -10,7 +10,7 @@ use strowger_cluster::{CaError, CaVersions};
 use strowger_model::ids::NodeId;
 use strowger_model::time::TimeMs;
 use strowger_platform::bootstrap;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::{audit_request, outcome_unknown};
 use strowger_service::error::{ApiError, Body};

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use strowger_api::ops::{Flag, Operation};
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_model::site::{FailoverMode, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::security::permissions;

@@ -11,7 +11,7 @@ use strowger_cluster::{Liveness, MemberError};
 use strowger_model::ids::NodeId;
 use strowger_model::ports::NodeNumber;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::peer::{self, PeerRequest, PeerStatus};
 use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};

@@ -11,7 +11,7 @@ use strowger_media::fax::{FaxError, Program};
 use strowger_model::conversation::{AttachmentRow, ConversationRow, Medium};
 use strowger_model::ids::InteractionId;
 use strowger_model::limits::ATTACHMENT_BYTES;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::conversation::preview::image_type;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;

@@ -6,7 +6,7 @@ use strowger_api::ops::ConversationCommandQuery;
 use strowger_api::{self as api, ConversationCommand as Command};
 use strowger_model::conversation::{ConversationAction as Action, ConversationRow};
 use strowger_model::crm::case::CaseOwner;
-use strowger_platform::fault::Exit;
+use strowger_platform::operator_error::Exit;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;

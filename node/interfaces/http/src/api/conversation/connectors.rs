@@ -14,7 +14,7 @@ use strowger_background::channels::limits::{CONCURRENT_REQUESTS, REQUEST_BURST, 
 use strowger_background::channels::messenger::{NewMessage, Receipt};
 use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::rate_limit::Buckets;
 use strowger_platform::secrets::{secret_hash, verify_secret};
 use strowger_service::NodeContext;

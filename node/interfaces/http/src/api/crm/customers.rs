@@ -11,13 +11,13 @@ use strowger_api::ops::PageQuery;
 use strowger_formats::table::crm::forbids_calls;
 use strowger_model::command::{CrmChange, Reply};
 use strowger_model::crm::customer::read_customer;
-use strowger_model::crm::from_file::FileColumns;
+use strowger_model::crm::file_merge::FileColumns;
 use strowger_model::crm::merge::read_merged;
 use strowger_model::crm::{Customer, ImportRow, Profile, RejectedRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::CustomerId;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, wait_stored};
 use strowger_service::crm::customers::{

@@ -12,7 +12,7 @@ use strowger_model::ids::{ImportRunId, TenantId};
 use strowger_model::limits::{DAY_MS, IMPORT_UNDO_MS};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, propose, read_blocking, tenant_and_site};

@@ -13,7 +13,7 @@ use strowger_api as api;
 use strowger_api::ops::{RecordQuery, VersionQuery};
 use strowger_model::command::{CrmChange, Reply};
 use strowger_model::crm::facts::CONTACT;
-use strowger_model::crm::from_file::FileColumns;
+use strowger_model::crm::file_merge::FileColumns;
 use strowger_model::crm::history::{as_of, versions};
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::record::read_record;
@@ -22,7 +22,7 @@ use strowger_model::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{

@@ -7,7 +7,7 @@ use strowger_api as api;
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::command::CrmChange;
 use strowger_model::desktop::notes::FieldSkipReason;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency::prepare_response;
 use strowger_service::reader::Reader;

@@ -16,7 +16,7 @@ use strowger_model::fax::{header, subject};
 use strowger_model::ids::{AccountId, QueueName};
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::internal_error;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;

@@ -13,15 +13,15 @@ use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::HoursAt;
-use strowger_site::walk::SimulatedCaller;
+use strowger_site::simulation::SimulatedCaller;
 
 use super::lookups;
 use crate::api::pbx::route_test::requested_time;
 
 fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
     let result = query.bot.as_deref().unwrap_or("completed");
-    let status = strowger_site::walk::parse_bot_result(result).ok_or_else(|| {
-        ApiError::bad_request(format!("invalid bot result \"{result}\""), strowger_site::walk::BOT_RESULTS_HINT)
+    let status = strowger_site::simulation::parse_bot_result(result).ok_or_else(|| {
+        ApiError::bad_request(format!("invalid bot result \"{result}\""), strowger_site::simulation::BOT_RESULTS_HINT)
     })?;
     let mut report = BotReport { status, ..BotReport::default() };
     for pair in query.bot_data.iter().flat_map(|text| text.split_terminator(',')) {
@@ -36,14 +36,14 @@ fn bot_report(query: &FlowTestQuery) -> Result<BotReport, ApiError> {
 pub async fn flow(Unscoped(context): Unscoped, Query(query): Query<FlowTestQuery>) -> JsonResult<api::FlowTest> {
     let (site, zone) = (context.site()?, context.zone());
     let at = requested_time(&context, query.at.as_ref(), &zone)?;
-    let script = strowger_site::walk::find_script(&site, &query.name).ok_or_else(|| {
+    let script = strowger_site::simulation::find_script(&site, &query.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
         ApiError::unknown_name("IVR menu or flow", &query.name, known)
     })?;
     let bot = bot_report(&query)?;
     let digits = query.digits.unwrap_or_default();
-    if !strowger_site::walk::is_dtmf_sequence(&digits) {
+    if !strowger_site::simulation::is_dtmf_sequence(&digits) {
         let what = format!("invalid DTMF digits \"{digits}\"");
         return Err(ApiError::bad_request(what, "for example, keys=1,2"));
     }
@@ -59,7 +59,7 @@ pub async fn flow(Unscoped(context): Unscoped, Query(query): Query<FlowTestQuery
     let resolver = lookups::dry_run_resolver(&context, &site.tenant);
     let simulation = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);
-        strowger_site::walk::simulate(&site, script, caller, (&is_open, &resolver))
+        strowger_site::simulation::simulate(&site, script, caller, (&is_open, &resolver))
     });
     Ok(Json(simulation.await?))
 }

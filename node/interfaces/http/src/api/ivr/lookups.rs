@@ -12,7 +12,7 @@ use strowger_model::limits::LOOKUP_KEY_BYTES;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
-use strowger_site::walk::SimulatedLookup;
+use strowger_site::simulation::SimulatedLookup;
 
 use crate::limits;
 

@@ -6,7 +6,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
 use strowger_api::ops::TtsQuery;
-use strowger_audio::speech::tts::of_site::SiteSynthesizer;
+use strowger_audio::speech::tts::site::SiteSynthesizer;
 use strowger_audio::speech::tts::{Utterance, is_valid_voice_name};
 use strowger_model::command::Dial;
 use strowger_model::ids::Extension;

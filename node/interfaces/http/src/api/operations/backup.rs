@@ -4,7 +4,7 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::BackupQuery;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;
 use strowger_service::operations::backup_stream;

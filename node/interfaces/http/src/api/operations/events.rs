@@ -19,7 +19,7 @@ use strowger_model::command::codec::encode_command;
 use strowger_model::operations::event::{EventRow, event_key};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::Role;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::conversation::presence_monitor::{STREAM_TTL, report_inbox};

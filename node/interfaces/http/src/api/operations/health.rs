@@ -7,7 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde_json::json;
 use strowger_analytics::statistics::StatsGrouping;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::{bootstrap, memory};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use strowger_analytics::PeerRequest;
 use strowger_api::{ReportingCopy, ReportingRebuild};
 use strowger_model::ids::NodeId;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};

@@ -10,7 +10,7 @@ use strowger_model::ids::{CampaignName, TaskId};
 use strowger_model::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
 use strowger_model::outbound::list::{DEFAULT_LIST, ListError};
 use strowger_model::outbound::task::Task;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply};
 use strowger_service::crm::customers::invalid_body;
 use strowger_service::error::{ApiError, Body};

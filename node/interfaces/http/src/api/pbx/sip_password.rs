@@ -7,7 +7,7 @@ use strowger_model::command::Command;
 use strowger_model::ids::Extension;
 use strowger_model::keys::{secret_key, versioned_secret};
 use strowger_model::ports::Table;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::secrets::generate_password;
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::error::ApiError;

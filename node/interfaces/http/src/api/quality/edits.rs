@@ -10,7 +10,7 @@ use strowger_model::ids::{AgentId, CallId, InteractionId, ReviewId};
 use strowger_model::limits::REVIEW_TEXT_CHARS;
 use strowger_model::quality::{Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow};
 use strowger_model::recording::RecordingRow;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_model::command::Command;
 use strowger_model::ids::Extension;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::public_certificate::PublicCertificate;
 use strowger_service::commit::{internal_error, wait_stored};
 use strowger_service::error::ApiError;

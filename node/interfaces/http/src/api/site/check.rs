@@ -3,7 +3,7 @@
 use axum::Json;
 use strowger_api as api;
 use strowger_model::site::Site;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_service::NodeContext;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;

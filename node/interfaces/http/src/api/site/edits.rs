@@ -10,7 +10,7 @@ use strowger_api::ops::EditOptions;
 use strowger_model::security::access::Role;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::error::{ApiError, Body};

@@ -9,10 +9,10 @@ use strowger_api as api;
 use strowger_model::keys::{lookup_secret, secret_key};
 use strowger_model::ports::Table;
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
-use strowger_site::kept::{SecretFile, SecretOwner, secret_files};
+use strowger_site::stored_files::{SecretFile, SecretOwner, secret_files};
 
 pub(crate) struct MissingSecretFiles {
     files: Vec<SecretFile>,

@@ -12,7 +12,7 @@ use strowger_model::keys::site_key;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_model::security::access::{AuditRow, Role};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::row::SiteRow;
 use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;

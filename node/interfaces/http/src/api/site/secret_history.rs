@@ -15,7 +15,7 @@ use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;
-use strowger_site::kept::SecretOwner;
+use strowger_site::stored_files::SecretOwner;
 use strowger_site::range;
 
 use super::versions::SealedSecret;

@@ -15,7 +15,7 @@ use strowger_model::ids::{NodeId, ReportName};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::site::{ReportInterval, ReportFormat, ReportSubject, ReportSpec};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader, Unscoped};

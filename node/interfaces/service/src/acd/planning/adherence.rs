@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_api as api;
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::shift::ShiftEntry;
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject, permille};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, permille};
 use strowger_model::time::TimeMs;
 use strowger_state::statistics::count::uncounted_time;
 

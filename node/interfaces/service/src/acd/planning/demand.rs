@@ -9,14 +9,14 @@ use strowger_formats::table::Error;
 use strowger_model::ids::QueueName;
 use strowger_model::limits::SL_PERCENT;
 use strowger_model::site::{NumberSpec, Script, Target};
-use strowger_model::statistics::tally::{STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_planning::erlang::Load;
 use strowger_planning::forecast::{self, Holidays, Model, Request};
 use strowger_planning::limits::HISTORY_DAYS_MAX;
 use strowger_planning::local_time::{DAY_MIN, add_days, at_minute, minute_of};
 use strowger_planning::series::Series;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::{Period, Planner, to_api_error};
 use crate::error::ApiError;

@@ -18,10 +18,10 @@ use strowger_model::ids::{AgentId, QueueName};
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::Table;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_planning::local_time;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 
 use crate::NodeContext;
 use crate::error::ApiError;

@@ -11,11 +11,11 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::AgentId;
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::Table;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::time::TimeMs;
 use strowger_planning::local_time::{self, days_between};
 use strowger_planning::shifts::{self, Shift, WORK, alias_key};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 
 use super::{Period, Planner, to_api_error};
 use crate::error::ApiError;

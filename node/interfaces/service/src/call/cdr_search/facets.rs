@@ -14,7 +14,7 @@ use strowger_model::crm::{Customer, lead};
 use strowger_model::ids::CallId;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_platform::masking::Mask;
 
 use super::NumberFilter;

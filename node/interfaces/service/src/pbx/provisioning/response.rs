@@ -17,7 +17,7 @@ use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::Mac;
 use strowger_model::pbx::provisioning::PhoneSpec;
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::generate_password;
 use strowger_site::phones::models::{PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model};

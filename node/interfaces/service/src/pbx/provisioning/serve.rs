@@ -15,10 +15,10 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use strowger_cluster::beat;
+use strowger_cluster::ticker;
 use strowger_model::ids::NodeId;
 use strowger_platform::descriptors;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -64,7 +64,7 @@ pub async fn serve(context: Arc<NodeContext>, node_address: IpAddr) {
             let configured = context.until_configured(|site| !site.provisioning.networks.is_empty());
             context.stop.run_until_cancelled(configured).await;
         }
-        let next = beat::aligned_deadline(limits::PROVISIONING_POLL_INTERVAL);
+        let next = ticker::aligned_deadline(limits::PROVISIONING_POLL_INTERVAL);
         context.stop.run_until_cancelled(sleep_until(next)).await;
     }
 }

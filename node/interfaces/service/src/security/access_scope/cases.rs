@@ -8,7 +8,7 @@ use strowger_model::crm::case::{CaseList, CaseOwner};
 use strowger_model::crm::{Case, CaseContent};
 use strowger_model::ids::{AgentId, ClientName, CustomerId, QueueName};
 use strowger_model::number::E164;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_state::State;
 
 use super::{AccessScope, ClientScope, agent_rows, customers_in_inbox, task_call};

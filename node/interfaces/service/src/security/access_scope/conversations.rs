@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::{ConversationPhase, ConversationRow};
 use strowger_model::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_state::State;
 
 use super::AccessScope;

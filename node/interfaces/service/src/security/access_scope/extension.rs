@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow};
 use strowger_model::ids::Extension;
 use strowger_model::security::access::TokenRow;
-use strowger_model::security::tenure::{NameKind, OwnershipHistory};
+use strowger_model::security::ownership::{NameKind, OwnershipHistory};
 use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_state::State;
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_analytics::statistics::shares::PerClientCounters;
+use strowger_analytics::statistics::per_client::PerClientCounters;
 use strowger_analytics::statistics::visibility::{HiddenStatistics, Visibility};
 use strowger_analytics::statistics::{StatsGrouping, channels};
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
@@ -17,10 +17,10 @@ use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, mint};
 use strowger_model::operations::event::event_position;
 use strowger_model::ports::RowsRead;
 use strowger_model::security::access::TokenRow;
-use strowger_model::security::tenure::{NameKind, OwnershipPeriod, OwnershipHistory};
+use strowger_model::security::ownership::{NameKind, OwnershipPeriod, OwnershipHistory};
 use strowger_model::security::user::UserRow;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 

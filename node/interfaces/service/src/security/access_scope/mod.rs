@@ -31,11 +31,11 @@ use strowger_model::outbound::list::LeadList;
 use strowger_model::outbound::task::Task;
 use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::{Author, TokenRow};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{AgentSpec, MonitoringVisibility, Site};
-use strowger_model::statistics::tally::Subject;
-use strowger_platform::fault::code;
+use strowger_model::statistics::counters::Subject;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::limits;

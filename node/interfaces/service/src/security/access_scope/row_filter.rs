@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use strowger_analytics::query::{NameRanges, RowFilter};
 use strowger_model::ids::QueueName;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 

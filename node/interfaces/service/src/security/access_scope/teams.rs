@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strowger_model::ids::{AgentId, QueueName, TeamName};
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_state::State;
 
 use super::{AccessScope, HistoryAccess};

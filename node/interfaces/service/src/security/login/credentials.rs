@@ -10,7 +10,7 @@ use qrcodegen::{QrCode, QrCodeEcc};
 use strowger_api as api;
 use strowger_model::security::user::{Credential, PinHash};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use totp_rs::{Builder, Secret};
 use unicode_normalization::UnicodeNormalization;
 

@@ -16,7 +16,7 @@ use strowger_api as api;
 use strowger_model::command::{Command, Reply};
 use strowger_model::security::access::{Author, TokenRow};
 use strowger_model::security::user::{Credential, UserChange, UserRow};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_supervisor::task;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

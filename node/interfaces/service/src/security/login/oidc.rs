@@ -17,7 +17,7 @@ use serde_json::Value;
 use strowger_model::security::user::Credential;
 use strowger_model::time::TimeMs;
 use strowger_platform::config::oidc::Oidc;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::http_client;
 use strowger_platform::secrets::generate_token_secret;
 use tokio::sync::Semaphore;

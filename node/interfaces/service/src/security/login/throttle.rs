@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use smart_default::SmartDefault;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 use strowger_platform::secrets::secret_hash;
 

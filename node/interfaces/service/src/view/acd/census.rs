@@ -10,7 +10,7 @@ use strowger_model::site::AgentSpec;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use super::{agent_activity, board};
+use super::{agent_activity, dashboard};
 
 /// The agents and calls of all scopes at one time.
 #[derive(Default)]
@@ -44,20 +44,20 @@ impl Census {
                 let entry = members.entry(queue).or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));
                 entry.1.push(index);
             }
-            if let Some((queue, since)) = board::queue_talk_start(state, agent) {
+            if let Some((queue, since)) = dashboard::queue_talk_start(state, agent) {
                 census.talk_starts.entry(queue).or_default().push(since);
             }
             census.agents.push(CensusAgent {
                 key: (agent.tenant.clone(), agent.id.clone()),
                 state: agent_state,
                 signed_in: agent.signed_in,
-                attention: board::attention(state, now, agent, agent_state).map(|(rank, ..)| (rank, agent.since)),
+                attention: dashboard::attention(state, now, agent, agent_state).map(|(rank, ..)| (rank, agent.since)),
             });
         }
         let stuck = state
             .calls
             .values()
-            .filter(|call| !call.is_training() && board::stuck(state, now, &quality, call).is_some());
+            .filter(|call| !call.is_training() && dashboard::stuck(state, now, &quality, call).is_some());
         census.stuck = stuck.map(|call| call.id).collect();
         census.members = members.into_values().collect();
         census.quality = quality;

@@ -2,7 +2,7 @@
 
 pub(crate) mod agent_activity;
 pub(crate) mod agent_names;
-pub mod board;
+pub mod dashboard;
 pub mod census;
 pub mod outages;
 pub(crate) mod thresholds;

@@ -6,7 +6,7 @@ use strowger_model::call::Caller;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;

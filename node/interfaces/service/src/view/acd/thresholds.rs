@@ -5,7 +5,7 @@ use strowger_api as api;
 use strowger_model::conversation::Medium;
 use strowger_model::site::QueueThresholds;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::limits;

@@ -12,7 +12,7 @@ use strowger_model::call::{
 use strowger_model::ids::{AgentId, SkillName};
 use strowger_model::ivr::flow::IvrSession;
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::tally::StatsEvent;
+use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
 /// Shorter waits are reported as an immediate answer, ms.

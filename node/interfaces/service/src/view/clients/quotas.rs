@@ -4,7 +4,7 @@ use strowger_api as api;
 use strowger_model::clients::storage::MB;
 use strowger_model::ids::ClientName;
 use strowger_model::ports::RowsRead;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use strowger_model::cluster::address::AddressRow;
 use strowger_model::cluster::host::{AddressBarReason, DiskStatus};
 use strowger_model::ids::NodeId;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;

@@ -13,7 +13,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::scan::scan_all;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::limits::RECORDING_SETTLED_MS;
 use strowger_state::State;
 

@@ -3,7 +3,7 @@
 use strowger_api as api;
 use strowger_model::conversation::AccountRow;
 use strowger_model::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;

@@ -6,7 +6,7 @@ pub mod mail_import;
 use strowger_api as api;
 use strowger_model::conversation::{Attachment, ConversationPhase, ConversationRow, Medium, Message};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::operations::alarms::Finding;

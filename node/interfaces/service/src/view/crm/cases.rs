@@ -6,7 +6,7 @@ use strowger_api as api;
 use strowger_model::crm::Case;
 use strowger_model::crm::case::appointment::Appointment;
 use strowger_model::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
-use strowger_model::crm::case_sum::CaseSummaryRow;
+use strowger_model::crm::case_summary::CaseSummaryRow;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::record::read_record;
 use strowger_model::ids::{AgentId, ClientName, KindName, RecordId};
@@ -14,7 +14,7 @@ use strowger_model::limits::DAY_MS;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_site::record_kind::to_api_kind;
 use strowger_state::State;
 

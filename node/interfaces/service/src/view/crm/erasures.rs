@@ -10,7 +10,7 @@ use strowger_model::crm::erasure::{ErasureTableCounts, ManualAction};
 use strowger_model::ids::NodeId;
 use strowger_model::limits::DAY_MS;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::limits;
@@ -195,7 +195,7 @@ mod tests {
     use strowger_model::cluster::host::{BackupStatus, HostReport};
     use strowger_model::crm::erasure::ErasedCounts;
     use strowger_model::ids::ErasureId;
-    use strowger_model::operations::condition::{NodeAlarm, Severity};
+    use strowger_model::operations::node_alarm::{NodeAlarm, Severity};
 
     use super::*;
 

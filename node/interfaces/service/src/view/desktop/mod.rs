@@ -4,7 +4,7 @@
 
 pub(crate) mod agent_scripts;
 mod campaign_lead;
-pub(crate) mod card;
+pub(crate) mod customer_card;
 pub(crate) mod current_customer;
 mod live_calls;
 pub(crate) mod portal;
@@ -34,7 +34,7 @@ use strowger_model::number::E164;
 use strowger_model::outbound::lead::Lead;
 use strowger_model::outbound::task::CallTask;
 use strowger_model::ports::RowsRead;
-use strowger_model::security::tenure::NameKind;
+use strowger_model::security::ownership::NameKind;
 use strowger_model::site::{OutcomeRule, QueueSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
@@ -42,7 +42,7 @@ use strowger_site::screen_pop_url;
 use strowger_state::State;
 
 use self::agent_scripts::{script, script_paths};
-use self::card::customer_screen_pop;
+use self::customer_card::customer_screen_pop;
 use super::acd::{agent_activity, agent_name};
 use super::call::data::call_data;
 use super::call::is_encrypted;

@@ -13,7 +13,7 @@ use strowger_site::screen_pop_url;
 use strowger_state::State;
 
 use super::agent_scripts::conversation_script;
-use super::card::customer_screen_pop;
+use super::customer_card::customer_screen_pop;
 use super::records_of_customer;
 use crate::desktop::colleagues;
 use crate::view::acd::agent_name;

@@ -3,7 +3,7 @@
 use strowger_model::limits::EMERGENCY_CALLBACK_WINDOW_MS;
 use strowger_model::security::usage::UsageRow;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::operations::alarms::Finding;

@@ -13,11 +13,11 @@ use strowger_model::cluster::address::NodeRow;
 use strowger_model::desktop::notes::NONE_GIVEN;
 use strowger_model::ids::{QueueName, TenantId, TrunkName};
 use strowger_model::limits::REGISTRATION_ALARM_MS;
-use strowger_model::operations::condition::{NodeAlarm, Severity};
+use strowger_model::operations::node_alarm::{NodeAlarm, Severity};
 use strowger_model::site::TrunkSpec;
 use strowger_model::time::TimeMs;
 use strowger_model::trunk::{Destination, TrunkReachability, TrunkState};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::backups;

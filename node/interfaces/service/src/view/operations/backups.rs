@@ -6,7 +6,7 @@
 use strowger_model::cluster::address::NodeRow;
 use strowger_model::limits::DAY_MS;
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::alarms::Finding;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_api as api;
 use strowger_model::operations::job::{JobKind, QueueId, TARGET_REMOVED};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::alarms::Finding;

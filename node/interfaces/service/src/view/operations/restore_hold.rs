@@ -2,7 +2,7 @@
 
 use strowger_api as api;
 use strowger_model::operations::restore_hold::HeldWork;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::alarms::Finding;

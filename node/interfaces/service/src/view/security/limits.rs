@@ -9,7 +9,7 @@ use strowger_model::security::ban::BanRow;
 use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, PeriodSpend};
 use strowger_model::site::{LimitSpec, Site};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_site::limit::{barring_reason, format_amount};
 use strowger_state::State;
 

@@ -5,12 +5,12 @@ use strowger_analytics::statistics::visibility::Visibility;
 use strowger_api as api;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::site::Site;
-use strowger_model::statistics::tally::Subject;
+use strowger_model::statistics::counters::Subject;
 use strowger_model::targets::canary::{CanaryMark, CanaryRow};
 use strowger_model::targets::metric::Measurement;
 use strowger_model::targets::{Goal, TargetRow, TargetSpec};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use super::operations::alarms::Finding;

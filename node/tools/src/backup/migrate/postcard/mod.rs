@@ -30,7 +30,7 @@ use strowger_model::pbx::business_hours::HoursRow;
 use strowger_model::pbx::registration::RegistrationRow;
 use strowger_model::ports::Table;
 use strowger_model::site::row::SiteRow;
-use strowger_model::statistics::tally::{StatsCounters, StatsRow};
+use strowger_model::statistics::counters::{StatsCounters, StatsRow};
 use strowger_model::trunk::TrunkRow;
 use strowger_platform::secrets::{DigestHashes, SealKey};
 

@@ -17,7 +17,7 @@ use strowger_cluster::Cluster;
 use strowger_model::conversation::{AttachmentFile, read};
 use strowger_model::ids::AttachmentId;
 use strowger_model::ports::Table;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_supervisor::blocking;
 
 pub use self::store::AttachmentStore;

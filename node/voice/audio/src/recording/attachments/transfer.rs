@@ -9,7 +9,7 @@ use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding;
 use strowger_model::ids::{AttachmentId, NodeId};
 use strowger_model::ports::NodeNumber;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::peer::ATTACHMENTS;
 use strowger_platform::runtime::at_low_priority;
 use strowger_state::SharedState;

@@ -4,7 +4,7 @@ use axum::body::Bytes;
 use strowger_model::conversation::{Attachment, ConversationChange as Change};
 use strowger_model::ids::{AttachmentId, BlobId, InteractionId};
 use strowger_model::limits::UPLOAD_BYTES;
-use strowger_platform::fault::OperatorError;
+use strowger_platform::operator_error::OperatorError;
 use strowger_platform::runtime::at_low_priority;
 use strowger_state::SharedState;
 

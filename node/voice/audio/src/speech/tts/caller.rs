@@ -11,13 +11,13 @@ use strowger_model::ivr::speech::{Announcement, Language};
 use strowger_model::ivr::text::{SpokenPart, SpokenText};
 use strowger_model::ivr::value::{ValueKind, format_for_tts};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use tracing::{debug, warn};
 
 use super::{TtsEngine, Utterance};
 use crate::speech::limits;
 use crate::speech::prompt_pack::Phrase;
-use crate::speech::sounds::AudioCache;
+use crate::speech::cache::AudioCache;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
 /// Assembles TTS prompts for a site's callers.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use strowger_model::site::Prompt;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_state::{SharedState, State};
 
 use super::{TtsEngine, TtsError, Utterance};

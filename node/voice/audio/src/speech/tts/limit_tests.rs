@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use super::caller::TtsRenderer;
-use super::of_site::{SiteSynthesizer, Synthesizer};
+use super::site::{SiteSynthesizer, Synthesizer};
 use super::*;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts};
 

@@ -8,9 +8,9 @@
 
 pub mod caller;
 pub mod check;
-pub mod of_site;
-mod program;
-mod sound;
+pub mod site;
+mod command;
+mod postprocess;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,14 +20,14 @@ use strowger_media::{Clip, ClipError};
 use strowger_model::ids::{BlobId, SpeechId};
 use strowger_model::ivr::speech::Language;
 use strowger_platform::config::DEFAULT_TTS_COMMAND;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
 use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
-use self::program::TtsCommand;
+use self::command::TtsCommand;
 use crate::speech::limits;
-use crate::speech::sounds::AudioCache;
+use crate::speech::cache::AudioCache;
 
 /// The default voice for Chinese. espeak-ng's other voices, `cmn` and `zh`, read most characters as English letter
 /// names.
@@ -226,7 +226,7 @@ impl TtsEngine {
             let _permit = self.permits.acquire().await;
             let wav = self.command.run(utterance).await?;
             let text = utterance.text.clone();
-            let result = task::spawn_blocking(move || sound::decode_clip(wav, &text));
+            let result = task::spawn_blocking(move || postprocess::decode_clip(wav, &text));
             result.await.unwrap_or(Err(TtsError::Silence))
         };
         let result = tokio::time::timeout(timeout, synthesis).await;

@@ -74,7 +74,7 @@ async fn default_command_synthesizes_english_and_chinese() {
         let utterance = Utterance::new(None, text);
         let output = TtsCommand::new(DEFAULT_TTS_COMMAND).run(&utterance).await;
         let file = output.expect("`packaging/setup.sh test` installs espeak-ng");
-        let clip = sound::decode_clip(file, text).expect("valid audio");
+        let clip = postprocess::decode_clip(file, text).expect("valid audio");
         let ms = clip.duration_ms();
         assert!((500..5_000).contains(&ms), "{text}: {ms} ms");
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::phone::lamp::BlfPhone;
+use strowger_tests::phone::blf::BlfPhone;
 use strowger_tests::phone::message::Login;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};

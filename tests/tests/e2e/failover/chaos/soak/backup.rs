@@ -5,7 +5,7 @@ use std::fs;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_tests::apart::NetnsCluster;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::daemon::{Daemon, run_subcommand};
 use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use strowger_tests::apart::nth_phone_ip;
+use strowger_tests::netns_cluster::nth_phone_ip;
 use strowger_tests::phone::{Phone, Policy, CallView};
 use strowger_tests::poll::{DEADLINE, eventually};
 

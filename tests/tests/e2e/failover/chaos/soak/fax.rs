@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_tests::apart::{NetnsCluster, nth_phone_ip, service};
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip, service};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::SURVIVOR;
 use super::stored::{Stored, digest};
@@ -45,7 +45,7 @@ impl Fax {
     fn send(&self, gateway: &mut Gateway, document: &[Vec<u8>], nodes: &Nodes) -> usize {
         std::fs::write(self.directory.join("fax.tiff"), pages::tiff(document)).expect("writable");
         let output = run_ok(
-            programs::strowger()
+            binaries::strowger()
                 .current_dir(&self.directory)
                 .env("STROWGER_API", nodes.survivor().base())
                 .args("--token-file admin.token fax send 90305550100 fax.tiff --output json".split(' ')),

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::apart::{nth_phone_ip, service};
+use strowger_tests::netns_cluster::{nth_phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 

@@ -10,7 +10,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::apart::NetnsCluster;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;

@@ -7,13 +7,13 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use strowger_tests::apart::{NetnsCluster, nth_phone_ip};
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
 use strowger_tests::channel_failover::Remote;
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::node_number;
 use strowger_tests::mock_server::{Response, serve, serve_http};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::programs;
+use strowger_tests::binaries;
 
 use super::SURVIVOR;
 use super::stored::Stored;
@@ -33,7 +33,7 @@ const SMTP_PORT: u16 = 1_587;
 
 /// Starts the providers. `smpp` is the path of the npm module.
 pub fn workloads(cluster: &NetnsCluster, smpp: &str) -> Vec<Box<dyn Workload>> {
-    programs::ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
+    binaries::ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mail = Provider::listen(&cluster.file(""), &provider_ip().to_string());
     let smsc = Smsc::start(smpp);
     for port in [IMAP_PORT, SMTP_PORT, smsc.port.parse().expect("a port")] {

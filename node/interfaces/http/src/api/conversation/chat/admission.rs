@@ -11,7 +11,7 @@ use serde::Deserialize;
 use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, TenantId};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::conversation::chat_limits::Rate;
 use strowger_service::error::ApiError;

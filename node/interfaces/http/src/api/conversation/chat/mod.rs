@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router, middleware};
 use serde::Deserialize;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 use tokio::sync::{Semaphore, SemaphorePermit};

@@ -5,7 +5,7 @@ use axum::body::Bytes;
 use axum::extract::ws::{Message, WebSocket};
 use serde::de::DeserializeOwned;
 use strowger_model::conversation::WakeTopic;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use tokio::time::{Instant, sleep, sleep_until, timeout};

@@ -11,7 +11,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::{AgentId, InteractionId};
 use strowger_model::site::Site;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::secrets::secret_hash;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;

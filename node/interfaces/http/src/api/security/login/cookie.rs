@@ -5,7 +5,7 @@
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, header};
 use strowger_model::security::user::SESSION_MS;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 
 pub(super) const SESSION: &str = "strowger_session";

@@ -6,7 +6,7 @@ use axum::http::HeaderMap;
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use serde_json::json;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Bypass;
 use strowger_service::security::login::oidc::{self, PENDING_MS, PendingSsoLogin, url_encode};

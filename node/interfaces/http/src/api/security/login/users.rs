@@ -17,7 +17,7 @@ use strowger_model::security::access::{ADMIN, Role, TEAM_LEAD, TokenSpec};
 use strowger_model::security::user::{Credential, INVITATION_MS, NewUser, UserChange, UserRow};
 use strowger_model::time::TimeMs;
 use strowger_platform::config::oidc::is_loopback_host;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;

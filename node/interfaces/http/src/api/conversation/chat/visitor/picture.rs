@@ -4,7 +4,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read};
 use strowger_model::ids::InteractionId;
 use strowger_model::ports::RowsRead;
-use strowger_platform::fault::code;
+use strowger_platform::operator_error::code;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;
 use strowger_service::conversation::preview::image_type;

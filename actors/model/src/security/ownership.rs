@@ -1,0 +1,292 @@
+//! Ownership history of names. History rows refer to agents, queues and clients by name, but a name can be reused or
+//! move to another client. Ownership periods are bounded by ids, which increase with the log even when the clock steps
+//! back.
+//!
+//! A name without periods has never changed owners, so all its history belongs to the current entity.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::cluster::clock::ClockReversal;
+use crate::ids::{ClientName, Extension, QueueName};
+use crate::ports::time::OUTAGE_MS_MAX;
+use crate::statistics::per_client::{QueueOwner, QueueOwners};
+use crate::statistics::counters::{StatsCounters, Subject};
+use crate::time::TimeMs;
+
+/// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.
+const PERIODS_MAX: usize = 16;
+
+/// Sentinel entity id or custody of a merged period whose parts differed. It never matches a current one.
+pub const MIXED: u64 = u64::MAX;
+
+named_enum! {
+    /// The kinds of named objects, after their sections in the site file. An object can be owned only by objects of
+    /// earlier kinds.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum NameKind {
+        Client = "client",
+        /// A team, which exists while it has members.
+        Team = "team",
+        Queue = "queue",
+        Campaign = "campaign",
+        Agent = "agent",
+        Extension = "extension",
+    }
+}
+
+impl NameKind {
+    pub fn for_subject(subject: &Subject) -> Option<Self> {
+        match subject {
+            Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
+            Subject::Agent(_) | Subject::ChannelAgent(..) => Some(Self::Agent),
+            Subject::Client(_) => Some(Self::Client),
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::PerClient(_) => None,
+        }
+    }
+}
+
+/// The site change that starts or ends an ownership period.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "TermBound")]
+pub struct PeriodBound {
+    /// The new site version.
+    pub version: u64,
+    /// Ids from this one on were minted after the change.
+    pub first_id: u64,
+    pub at: TimeMs,
+}
+
+/// An object's owners: its clients, a campaign's queue, or an extension's agents.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ownership {
+    /// Each owner's kind, name and [custody](OwnershipPeriod::custody).
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub owners: BTreeSet<(NameKind, String, u64)>,
+    /// An agent who is shared between a client and other work.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_shared: bool,
+}
+
+impl Ownership {
+    /// The names and custodies of the owners of one kind.
+    pub fn of_kind(&self, kind: NameKind) -> impl Iterator<Item = (&str, u64)> {
+        let owners = self.owners.iter().filter(move |owner| owner.0 == kind);
+        owners.map(|(_, name, custody)| (name.as_str(), *custody))
+    }
+
+    pub fn has_kind(&self, kind: NameKind) -> bool {
+        self.of_kind(kind).next().is_some()
+    }
+
+    /// True if both have clients, or both have agents, and none in common.
+    pub fn is_foreign_to(&self, other: &Self) -> bool {
+        [NameKind::Client, NameKind::Agent].into_iter().any(|kind| {
+            let mut common = self.owners.intersection(&other.owners);
+            self.has_kind(kind) && other.has_kind(kind) && !common.any(|owner| owner.0 == kind)
+        })
+    }
+}
+
+/// A period in which a name denoted one entity with the same owners.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "NameTerm")]
+pub struct OwnershipPeriod {
+    /// Its start; zero for the first period.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub from: PeriodBound,
+    /// Its end, unless it is current.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub until: Option<PeriodBound>,
+    /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
+    #[serde(rename = "holder", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub entity_id: u64,
+    /// Like `entity_id`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
+    /// and callbacks belong to it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub custody: u64,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ownership: Ownership,
+    /// The name's cumulative statistics at the start.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub baselines: Vec<(Subject, StatsCounters)>,
+}
+
+impl OwnershipPeriod {
+    /// True unless the period had ended when `id` was minted.
+    pub fn outlasts(&self, id: u64) -> bool {
+        self.until.is_none_or(|until| id < until.first_id)
+    }
+
+    /// The cumulative statistics of a subject at the start.
+    pub fn baseline_of(&self, subject: &Subject) -> StatsCounters {
+        let found = self.baselines.iter().find(|(candidate, _)| candidate == subject);
+        found.map(|(_, counters)| counters.clone()).unwrap_or_default()
+    }
+
+    /// The timestamps that the period's rows may carry, for rows without an id. Includes ranges that recurred after a
+    /// clock reversal.
+    pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
+        let mut dates = self.from.at..self.until.map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
+        for step in reversals.iter().filter(|step| step.first_id >= self.from.first_id) {
+            // After a long reversal, the far-future end would otherwise cover the successor's rows until the clock
+            // caught up.
+            let is_long = step.by_ms > OUTAGE_MS_MAX;
+            let reached = step.to.plus(if is_long { step.lost_ms } else { step.by_ms }).plus(1);
+            dates = if self.outlasts(step.first_id) {
+                dates.start.min(step.to)..dates.end.max(reached)
+            } else if is_long {
+                dates.start..dates.end.min(reached)
+            } else {
+                dates
+            };
+        }
+        dates
+    }
+}
+
+/// A name that a site change gives to another entity, client or agent.
+#[derive(Clone, Copy, Debug)]
+pub struct NameHandover<'t> {
+    pub kind: NameKind,
+    pub name: &'t str,
+    pub old: &'t OwnershipPeriod,
+    pub new: &'t OwnershipPeriod,
+}
+
+impl NameHandover<'_> {
+    /// True if the name now denotes another object; false if the object has moved.
+    pub fn is_reuse(&self) -> bool {
+        self.old.entity_id != self.new.entity_id
+    }
+}
+
+/// The ownership periods of every name that was removed or has changed owners.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Tenures")]
+pub struct OwnershipHistory {
+    names: BTreeMap<NameKind, BTreeMap<String, Vec<OwnershipPeriod>>>,
+    /// The queues that were moved or removed. Unlike those in `names`, their periods are never merged: billing depends
+    /// on them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue_owners: BTreeMap<QueueName, QueueOwners>,
+    /// The id minted when an extension's user was last removed. This ends no period, since the site stays the same.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub vacated: BTreeMap<Extension, u64>,
+}
+
+impl OwnershipHistory {
+    /// The lowest row id of an extension that a login issued at `issued` may see, if the login has a predecessor in the
+    /// same custody: a removed user, or an agent. `None` for the first owner, who also sees rows older than the login.
+    pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
+        let (kind, name) = (NameKind::Extension, extension.as_str());
+        let agents = self.periods(kind, name).iter().filter(|period| period.ownership.has_kind(NameKind::Agent));
+        let starts = agents.map(|period| period.from.first_id).filter(|start| *start < issued);
+        starts
+            .chain(self.vacated.get(extension).copied())
+            .filter(|id| self.has_same_custody(kind, name, *id))
+            .map(|id| id.max(issued))
+            .max()
+    }
+
+    /// The latest client with this name, as the owner of a queue.
+    pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
+        client.map(|name| (name.clone(), self.custody_of(NameKind::Client, name.as_str())))
+    }
+
+    /// The names of one kind that have ownership periods.
+    pub fn names(&self, kind: NameKind) -> impl Iterator<Item = &str> {
+        self.names.get(&kind).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
+    }
+
+    /// The ownership periods of a name, oldest first.
+    pub fn periods(&self, kind: NameKind, name: &str) -> &[OwnershipPeriod] {
+        let periods = self.names.get(&kind).and_then(|names| names.get(name));
+        periods.map_or(&[], Vec::as_slice)
+    }
+
+    /// The ownership period of a row with this id. A row that began while the name was vacant belongs to the next
+    /// owner.
+    pub fn period_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&OwnershipPeriod> {
+        let periods = self.periods(kind, name);
+        periods.iter().find(|period| period.outlasts(id)).or(periods.last())
+    }
+
+    /// The ownership period that includes a site version.
+    pub fn period_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&OwnershipPeriod> {
+        self.periods(kind, name)
+            .iter()
+            .find(|period| period.from.version <= version && period.until.is_none_or(|until| version < until.version))
+    }
+
+    /// The id of the latest entity with this name.
+    pub fn entity_id_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.periods(kind, name).last().map_or(0, |period| period.entity_id)
+    }
+
+    /// The latest custody of a name.
+    pub fn custody_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.periods(kind, name).last().map_or(0, |period| period.custody)
+    }
+
+    /// True if the name denotes the same object as when `id` was minted.
+    pub fn is_same_entity(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.period_at(kind, name, id).is_none_or(|period| period.entity_id == self.entity_id_of(kind, name))
+    }
+
+    /// True if the name is in the same custody as when `id` was minted.
+    pub fn has_same_custody(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.period_at(kind, name, id).is_none_or(|period| period.custody == self.custody_of(kind, name))
+    }
+
+    /// True if the current period has the `identity` that the name had in a site version.
+    pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&OwnershipPeriod) -> u64) -> bool {
+        let current = self.periods(kind, name).last().filter(|period| period.until.is_none());
+        self.period_of_version(kind, name, version).is_none_or(|period| current.map(identity) == Some(identity(period)))
+    }
+
+    /// The handovers made by the latest site version.
+    pub fn name_handovers(&self, version: u64) -> impl Iterator<Item = NameHandover<'_>> {
+        self.names.iter().flat_map(move |(kind, names)| {
+            names.iter().filter_map(move |(name, periods)| {
+                let [old, new] = periods.last_chunk::<2>()?;
+                let is_handover = new.from.version == version && new.custody != old.custody;
+                is_handover.then_some(NameHandover { kind: *kind, name, old, new })
+            })
+        })
+    }
+
+    /// Ends a name's current ownership period. If the name has no periods yet, its first is created with `ownership`.
+    pub fn end_period(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: PeriodBound) {
+        let periods = self.periods_mut(kind, name);
+        if periods.is_empty() {
+            periods.push(OwnershipPeriod { ownership, ..OwnershipPeriod::default() });
+        }
+        if let Some(last) = periods.last_mut() {
+            last.until.get_or_insert(bound);
+        }
+    }
+
+    pub fn start_period(&mut self, kind: NameKind, name: &str, period: OwnershipPeriod) {
+        let periods = self.periods_mut(kind, name);
+        periods.push(period);
+        if periods.len() > PERIODS_MAX {
+            let second = periods.remove(1);
+            let common = |value: u64, other: u64| if value == other { value } else { MIXED };
+            if let Some(first) = periods.first_mut() {
+                first.until = second.until;
+                first.entity_id = common(first.entity_id, second.entity_id);
+                first.custody = common(first.custody, second.custody);
+                first.ownership.is_shared |= first.ownership != second.ownership;
+                first.ownership.owners.retain(|owner| second.ownership.owners.contains(owner));
+            }
+        }
+    }
+
+    fn periods_mut(&mut self, kind: NameKind, name: &str) -> &mut Vec<OwnershipPeriod> {
+        self.names.entry(kind).or_default().entry(name.to_owned()).or_default()
+    }
+}

@@ -1,0 +1,336 @@
+//! One day as a list and charts: the statistics of queues or agents, or the forecast against the shifts.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+
+use jiff::{SignedDuration, Timestamp};
+use strowger_api::{CallStats, CoverageInterval};
+
+use super::HistoricalData;
+use crate::console::grid::{
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell, optional_text_cell,
+    percent_cell, priority_column, right, row, text_cell,
+};
+use crate::console::target::TargetKind;
+use crate::console::view::View;
+use crate::console::views::{ViewContext, agent_label};
+use crate::console::i18n::english;
+use crate::text;
+
+/// The columns of queues, and of one queue's hours.
+pub static QUEUES: [[Column; 10]; 2] = [queue_columns("QUEUE"), queue_columns("START")];
+/// The columns of agents, and of one agent's hours.
+pub static AGENTS: [[Column; 10]; 2] = [agent_columns("AGENT"), agent_columns("START")];
+/// The columns of pools, which are queues that share agents.
+pub static POOLS: [Column; 6] = [
+    left("QUEUES", 14),
+    right("CALLS", 5),
+    right("NEEDED H", 6),
+    right("SCHEDULED H", 6),
+    right("MAX SHORTFALL", 5),
+    left("WORST AT", 5),
+];
+/// The columns of one pool's half hours.
+pub static COVERAGE: [Column; 6] = [
+    left("START", 5),
+    right("CALLS", 5),
+    right("NEEDED", 5),
+    right("SCHEDULED", 5),
+    right("SHORTFALL", 5),
+    right("SL", 4),
+];
+
+const fn queue_columns(first: &'static str) -> [Column; 10] {
+    [
+        priority_column(first, 16),
+        right("OFFERED", 5),
+        right("ANSWERED", 5),
+        right("ABANDONED", 5),
+        right("SL", 6),
+        right("ASA", 5),
+        right("AHT", 5),
+        right("LONGEST", 5),
+        right("OVERFLOWED", 5),
+        right("TRANSFERS", 5),
+    ]
+}
+
+const fn agent_columns(first: &'static str) -> [Column; 10] {
+    [
+        priority_column(first, 16),
+        right("ANSWERED", 5),
+        right("MISSED", 5),
+        right("AHT", 5),
+        right("OCCUPANCY", 5),
+        right("SIGNED IN", 8),
+        right("NOT READY", 8),
+        right("TALK", 8),
+        right("OUTBOUND", 5),
+        right("TRANSFERS", 5),
+    ]
+}
+
+#[derive(Debug)]
+pub struct DayChart {
+    /// The translated title.
+    pub title: String,
+    /// The values are percentages.
+    pub is_percent: bool,
+    /// One per interval.
+    pub bars: Vec<DayBar>,
+}
+
+#[derive(Debug)]
+pub struct DayBar {
+    /// The local start, as `09:30`.
+    pub start: String,
+    /// `None` if it is unknown.
+    pub value: Option<u64>,
+    /// A level against which shortfall and surplus are drawn.
+    pub needed: Option<u64>,
+    pub tone: Tone,
+}
+
+pub(super) fn summary(ctx: &ViewContext<'_>, view: View) -> Vec<Cell> {
+    let historical = &ctx.model.historical;
+    let Some(day) = historical.day(view) else {
+        return Vec::new();
+    };
+    let weekdays = [
+        english("Mon"),
+        english("Tue"),
+        english("Wed"),
+        english("Thu"),
+        english("Fri"),
+        english("Sat"),
+        english("Sun"),
+    ];
+    let weekday = weekdays.get(usize::from(day.weekday().to_monday_zero_offset().unsigned_abs()));
+    let subject = historical.subject.as_ref().map(|name| format!(" › {name}")).unwrap_or_default();
+    let title = format!("{} {day}{subject}", ctx.translate(weekday.unwrap_or(&"")));
+    let mut lines = vec![text_cell(text::fit(&text::sanitise(&title), 58).trim_end())];
+    if let Some(pool) = selected_pool(ctx).filter(|_| view == View::Staffing) {
+        if pool.iter().all(|interval| interval.needed.is_none()) {
+            lines.push(text_cell(ctx.translate("no forecast: too little call history")).tone(Tone::Warn));
+        }
+        if pool.iter().all(|interval| interval.scheduled <= 0.0) {
+            lines.push(
+                text_cell(ctx.translate("no shifts on this day: load them with strowger shift import"))
+                    .tone(Tone::Warn),
+            );
+        }
+    }
+    lines
+}
+
+pub(super) fn grid(ctx: &ViewContext<'_>, view: View) -> Grid {
+    let historical = &ctx.model.historical;
+    let [subjects, hours] = if view == View::QueueStatistics { &QUEUES } else { &AGENTS };
+    match (view, historical.shows_intervals) {
+        (View::Staffing, false) => {
+            let mut rows: Vec<Row> = pools(ctx).map(pool_row).collect();
+            rows.sort_by_key(|row| !row.is_urgent);
+            Grid::new(&POOLS, rows, ctx.translations)
+        }
+        (View::Staffing, true) => {
+            let staffed =
+                selected_pool(ctx).into_iter().flatten().filter(|interval| interval.scheduled > 0.0 || interval.needed > Some(0));
+            Grid::new(&COVERAGE, staffed.map(coverage_row).collect(), ctx.translations)
+        }
+        (_, false) => {
+            let agents = ctx.model.agents.iter().filter(|_| view == View::AgentStatistics);
+            let names: HashMap<&str, &str> =
+                agents.filter_map(|agent| Some((agent.id.as_str(), agent.name.as_deref()?))).collect();
+            let mut all: Vec<&CallStats> = statistics(historical.list_data(view)).into_iter().flatten().collect();
+            all.sort_by_key(|stats| Reverse((stats.offered, stats.answered, stats.staffed_ms)));
+            let rows = all.into_iter().map(|stats| {
+                let label = agent_label(names.get(stats.name.as_str()).copied(), &stats.name);
+                row(TargetKind::Historical, &stats.name, statistics_cells(ctx, view, &label, stats))
+            });
+            Grid::new(subjects, rows.collect(), ctx.translations)
+        }
+        (_, true) => {
+            let rows = hourly(ctx, view).into_iter().flatten().filter_map(|stats| {
+                let from = stats.from_at.as_ref()?;
+                Some(row(
+                    TargetKind::Historical,
+                    from,
+                    statistics_cells(ctx, view, &hour_label(ctx, from.parse().ok()?), stats),
+                ))
+            });
+            Grid::new(hours, rows.collect(), ctx.translations)
+        }
+    }
+}
+
+/// The charts of the selected row, once they are loaded.
+pub fn charts(ctx: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
+    if view == View::Staffing {
+        return selected_pool(ctx).map(|pool| staffing_charts(ctx, pool));
+    }
+    let (stored, day) = (hourly(ctx, view)?, ctx.model.historical.day(view)?.to_zoned(ctx.model.zone()).ok()?);
+    let end = day.tomorrow().ok()?.timestamp();
+    let chart = |title: &str, is_percent: bool, value: fn(&CallStats) -> Option<u64>| {
+        let hours =
+            std::iter::successors(Some(day.timestamp()), |at| at.checked_add(SignedDuration::from_hours(1)).ok());
+        let bars = hours.take_while(|at| *at < end).map(|at| {
+            let hour = at.as_millisecond()..at.as_millisecond() + 3_600_000;
+            let found = stored
+                .iter()
+                .find(|stats| stats.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from)));
+            let tone = match found.filter(|_| is_percent && view == View::QueueStatistics) {
+                Some(stats) if misses_goal(ctx, stats) => Tone::Bad,
+                Some(_) => Tone::Good,
+                None => Tone::Plain,
+            };
+            DayBar { start: hour_label(ctx, at), value: found.and_then(value), needed: None, tone }
+        });
+        DayChart { title: ctx.translate(title).to_owned(), is_percent, bars: bars.collect() }
+    };
+    Some(match view {
+        View::QueueStatistics => [
+            chart(english("Offered calls"), false, |stats| Some(stats.offered)),
+            chart(english("Service level"), true, |stats| Some(stats.sl_permille? / 10)),
+        ],
+        _ => [
+            chart(english("Answered calls"), false, |stats| Some(stats.answered)),
+            chart(english("Occupancy"), true, |stats| Some(stats.occupancy_permille? / 10)),
+        ],
+    })
+}
+
+fn statistics(data: Option<&HistoricalData>) -> Option<&[CallStats]> {
+    match data? {
+        HistoricalData::Statistics(list) => Some(list),
+        _ => None,
+    }
+}
+
+fn hourly<'a>(ctx: &ViewContext<'a>, view: View) -> Option<&'a [CallStats]> {
+    statistics(ctx.model.historical.detail_at(&ctx.model.historical.chart_path(view)?))
+}
+
+fn hour_label(ctx: &ViewContext<'_>, at: Timestamp) -> String {
+    at.to_zoned(ctx.model.zone()).strftime("%H:%M").to_string()
+}
+
+fn misses_goal(ctx: &ViewContext<'_>, stats: &CallStats) -> bool {
+    let queue = ctx.model.queue(&stats.name);
+    stats.sl_permille.zip(queue.and_then(|queue| queue.sl_goal_permille)).is_some_and(|(level, goal)| level < goal)
+}
+
+fn statistics_cells(ctx: &ViewContext<'_>, view: View, label: &str, stats: &CallStats) -> Vec<Cell> {
+    if view == View::AgentStatistics {
+        return vec![
+            text_cell(label),
+            number_cell(stats.answered),
+            number_cell(stats.missed),
+            duration_cell(stats.aht_ms),
+            percent_cell(stats.occupancy_permille),
+            duration_cell(Some(stats.staffed_ms)),
+            duration_cell(Some(stats.paused_ms)),
+            duration_cell(Some(stats.talk_ms)),
+            number_cell(stats.outbound),
+            number_cell(stats.transfers),
+        ];
+    }
+    let mut level = percent_cell(stats.sl_permille);
+    if misses_goal(ctx, stats) {
+        (level.text, level.tone) = (format!("▼ {}", level.text), Tone::Bad);
+    }
+    vec![
+        text_cell(label),
+        number_cell(stats.offered),
+        number_cell(stats.answered),
+        number_cell(stats.abandoned),
+        level,
+        duration_cell(stats.asa_ms),
+        duration_cell(stats.aht_ms),
+        duration_cell(Some(stats.wait_max_ms)),
+        number_cell(stats.overflowed),
+        number_cell(stats.transfers),
+    ]
+}
+
+fn pools<'a>(ctx: &ViewContext<'a>) -> impl Iterator<Item = &'a [CoverageInterval]> {
+    let intervals = match ctx.model.historical.list_data(View::Staffing) {
+        Some(HistoricalData::Coverage(coverage)) => coverage.intervals.as_slice(),
+        _ => &[],
+    };
+    intervals.chunk_by(|interval, other| interval.queues == other.queues)
+}
+
+fn selected_pool<'a>(ctx: &ViewContext<'a>) -> Option<&'a [CoverageInterval]> {
+    pools(ctx).find(|pool| ctx.model.historical.subject == Some(pool_name(pool)))
+}
+
+fn pool_name(pool: &[CoverageInterval]) -> String {
+    pool.first().map(|interval| interval.queues.join(", ")).unwrap_or_default()
+}
+
+fn shortfall(interval: &CoverageInterval) -> Option<f64> {
+    interval.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)
+}
+
+fn start_time(interval: &CoverageInterval) -> &str {
+    interval.start.get(11..16).unwrap_or_default()
+}
+
+fn pool_row(pool: &[CoverageInterval]) -> Row {
+    let shortfalls = pool.iter().rev().filter_map(|interval| Some((shortfall(interval)?, start_time(interval))));
+    let (worst, name) = (shortfalls.max_by(|a, b| a.0.total_cmp(&b.0)), pool_name(pool));
+    let cells = vec![
+        text_cell(&name),
+        optional_number_cell(pool.iter().map(|interval| interval.calls).sum::<Option<f64>>().map(rounded)),
+        decimal_cell(pool.iter().map(|interval| interval.needed.map(|agents| f64::from(agents) / 2.0)).sum()),
+        decimal_cell(Some(pool.iter().map(|interval| interval.scheduled / 2.0).sum())),
+        decimal_cell(worst.map(|(agents, _)| agents)),
+        optional_text_cell(worst.map(|(_, start)| start)),
+    ];
+    row(TargetKind::Historical, &name, cells).urgent(worst.is_some())
+}
+
+fn coverage_row(interval: &CoverageInterval) -> Row {
+    let cells = vec![
+        text_cell(start_time(interval)),
+        decimal_cell(interval.calls),
+        optional_number_cell(interval.needed.map(u64::from)),
+        decimal_cell(Some(interval.scheduled)),
+        decimal_cell(shortfall(interval)),
+        percent_cell(interval.sl_permille),
+    ];
+    row(TargetKind::Historical, &interval.start, cells).urgent(shortfall(interval).is_some())
+}
+
+fn staffing_charts(ctx: &ViewContext<'_>, pool: &[CoverageInterval]) -> [DayChart; 2] {
+    let calls = |interval: &CoverageInterval| DayBar {
+        start: start_time(interval).to_owned(),
+        value: interval.calls.map(rounded),
+        needed: None,
+        tone: Tone::Plain,
+    };
+    let agents = |interval: &CoverageInterval| DayBar {
+        // Rounding up would hide a shortfall.
+        value: Some(rounded(interval.scheduled.floor())),
+        needed: interval.needed.map(u64::from),
+        tone: Tone::Good,
+        ..calls(interval)
+    };
+    let chart =
+        |title: &str, bars: Vec<DayBar>| DayChart { title: ctx.translate(title).to_owned(), is_percent: false, bars };
+    [
+        chart(english("Scheduled agents (░ shortfall, + surplus)"), pool.iter().map(agents).collect()),
+        chart(english("Forecast calls per half hour"), pool.iter().map(calls).collect()),
+    ]
+}
+
+fn decimal_cell(value: Option<f64>) -> Cell {
+    value.map_or_else(
+        || optional_text_cell(None),
+        |value| text_cell(&format!("{value:.1}")).with_sort_key(rounded(10.0 * value)),
+    )
+}
+
+fn rounded(value: f64) -> u64 {
+    value.round() as u64
+}

@@ -1,4 +1,0 @@
-//! Audio sources and codecs for simulated phones.
-
-pub mod coder;
-pub mod voice;
