@@ -7,10 +7,10 @@
 mod actor;
 mod admission;
 mod announcing;
+mod audio;
 mod dtmf;
 mod dtmf_sender;
 mod ending;
-mod audio;
 mod ivr;
 mod recording;
 
@@ -189,7 +189,14 @@ impl CallState {
                     // Queued before the leg's end, so that `apply` sees both reports while the leg is still live.
                     self.dial_collected_digits(leg);
                     self.report_hangup_prompt(leg, cause, &audio);
-                    self.outbox.push(Observation::LegEnded { leg, sip_call_id, cause, forward, failed_address, quality });
+                    self.outbox.push(Observation::LegEnded {
+                        leg,
+                        sip_call_id,
+                        cause,
+                        forward,
+                        failed_address,
+                        quality,
+                    });
                     self.context.legs.discard(leg);
                     self.end_peer_leg(leg, cause, myself);
                     self.cancel_ringing(leg);
@@ -238,7 +245,8 @@ impl CallState {
                     Audio::RecordingNotice(_) => leg_state.played_recording_notice = true,
                     // Confirming this right after the last PIN attempt would end the call before the caller is told
                     // why.
-                    Audio::Say(_, announcement) if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
+                    Audio::Say(_, announcement)
+                        if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
                     // The leg's audio stays set until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
@@ -394,7 +402,11 @@ impl CallState {
     }
 
     /// Handles the result of a proposal.
-    fn handle_proposal_result(&mut self, result: Result<Reply, (CommandError, Box<Command>)>, myself: &ActorRef<CallMessage>) {
+    fn handle_proposal_result(
+        &mut self,
+        result: Result<Reply, (CommandError, Box<Command>)>,
+        myself: &ActorRef<CallMessage>,
+    ) {
         let (merged, accepted) = match result {
             Ok(Reply::Refused(Rejection::NotFound(_))) => {
                 // The call has ended in the log, so end the legs that remain here.

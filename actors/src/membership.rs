@@ -200,8 +200,11 @@ impl ClusterJobs {
             let is_leader = self.cluster.is_leader();
             let wait = if is_leader { self.until_tick() } else { LEADER_POLL_INTERVAL };
             if !wait.is_zero() {
-                let until =
-                    if is_leader { Instant::now() + wait.max(TICK_INTERVAL_MIN) } else { self.cluster.coalesced_deadline(wait) };
+                let until = if is_leader {
+                    Instant::now() + wait.max(TICK_INTERVAL_MIN)
+                } else {
+                    self.cluster.coalesced_deadline(wait)
+                };
                 let may_have_moved = tokio::select! {
                     biased;
                     // Deadlines change with nearly every entry; only the leader needs to wake for that.
@@ -247,7 +250,8 @@ impl ClusterJobs {
         // The index and time of the last comparison seen, and of the last one reported.
         let mut last_seen = (0, Instant::now());
         let mut last_report: Option<(u64, Instant)> = None;
-        let mut interval = tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_POLL_INTERVAL);
+        let mut interval =
+            tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_POLL_INTERVAL);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
             interval.tick().await;
@@ -266,7 +270,8 @@ impl ClusterJobs {
             }
             let now = Instant::now();
             // A report shows in the row only once it is applied here, so it is not repeated on every poll.
-            let is_recently_reported = last_report.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE_TIMEOUT);
+            let is_recently_reported =
+                last_report.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE_TIMEOUT);
             if up && row.index > 0 && !row.reports.contains_key(&self.node) && !is_recently_reported {
                 last_report = Some((row.index, now));
                 let command = Command::HashReport { node: self.node, incarnation, index: row.index, hash: row.hash };

@@ -133,7 +133,10 @@ impl Outbox {
         let remaining = self.pending.drain(..).enumerate();
         // Merging a leg end twice is harmless, but an in-flight DTMF digit would count twice.
         let can_repeat = |index: usize, observation: &TimedObservation| observation.is_end() || index >= in_flight;
-        remaining.filter(|(index, observation)| observation.observation.outlives_owner() && can_repeat(*index, observation)).map(|(_, observation)| observation).collect()
+        remaining
+            .filter(|(index, observation)| observation.observation.outlives_owner() && can_repeat(*index, observation))
+            .map(|(_, observation)| observation)
+            .collect()
     }
 }
 

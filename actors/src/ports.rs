@@ -133,7 +133,12 @@ pub struct AudioSaveResult {
 
 impl AudioSaveResult {
     pub fn into_observation(self, leg: LegId) -> Observation {
-        Observation::AudioStored { leg, recording: self.recording, is_replicated: self.is_replicated, is_silent: self.is_silent }
+        Observation::AudioStored {
+            leg,
+            recording: self.recording,
+            is_replicated: self.is_replicated,
+            is_silent: self.is_silent,
+        }
     }
 }
 

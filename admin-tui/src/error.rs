@@ -94,10 +94,7 @@ pub enum Failure {
     Secret { path: PathBuf, why: String },
     /// A node's CA does not match the fingerprint that the operator expects.
     #[error("the CA of {url} has the fingerprint {fingerprint}")]
-    Untrusted {
-        url: String,
-        fingerprint: String,
-    },
+    Untrusted { url: String, fingerprint: String },
     /// `doctor` checks failed.
     #[error("{failed} of {checks} checks failed")]
     ChecksFailed {

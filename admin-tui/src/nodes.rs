@@ -98,9 +98,11 @@ pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint
 /// Endpoints for `addresses`, excluding `source` itself. Loopback addresses are accepted only from a loopback node.
 fn peer_endpoints(source: &Endpoint, addresses: &[String]) -> Vec<Endpoint> {
     let source_ips = (source.host.as_str(), source.port).to_socket_addrs();
-    let source_ips: Vec<IpAddr> = source_ips.map_or_else(|_| Vec::new(), |source_ips| source_ips.map(|address| address.ip()).collect());
+    let source_ips: Vec<IpAddr> =
+        source_ips.map_or_else(|_| Vec::new(), |source_ips| source_ips.map(|address| address.ip()).collect());
     let addresses = addresses.iter().filter_map(|text| text.parse::<IpAddr>().ok());
-    let others = addresses.filter(|address| !source_ips.contains(address) && (source.is_loopback() || !address.is_loopback()));
+    let others =
+        addresses.filter(|address| !source_ips.contains(address) && (source.is_loopback() || !address.is_loopback()));
     let others =
         others.map(|address| Endpoint { tls: !address.is_loopback(), host: address.to_string(), port: source.port });
     others.collect()

@@ -184,7 +184,9 @@ impl Cell {
                 (!names.is_empty()).then(|| Self::Text(names.join(", ")))
             }),
             Kind::Decimal => value.as_str().map(|text| match text.parse::<f64>() {
-                Ok(number) if number.is_finite() && text.len() <= EXCEL_PRECISION => Self::Decimal(number, text.to_owned()),
+                Ok(number) if number.is_finite() && text.len() <= EXCEL_PRECISION => {
+                    Self::Decimal(number, text.to_owned())
+                }
                 // Excel would round it, or it predates a change of the field's type.
                 _ => Self::Text(text.to_owned()),
             }),
@@ -231,9 +233,9 @@ impl Sheet {
         let temp_path = PathBuf::from(temp_path);
         let separator = separator.unwrap_or_else(|| Separator::default_for(zone));
         let rows = match extension.as_str() {
-            "xlsx" => {
-                Excel::create(&temp_path, layout).map(|excel| Rows::Excel(Box::new(excel))).map_err(|error| error.to_string())
-            }
+            "xlsx" => Excel::create(&temp_path, layout)
+                .map(|excel| Rows::Excel(Box::new(excel)))
+                .map_err(|error| error.to_string()),
             "csv" => create_csv(&temp_path, separator, &columns)
                 .map(|csv| Rows::Csv(Box::new(csv)))
                 .map_err(|error| error.to_string()),
@@ -278,7 +280,8 @@ impl Sheet {
             Rows::Excel(excel) => excel.save(&self.temp_path).map_err(|error| error.to_string()),
             Rows::Csv(csv) => csv.flush().map_err(|error| error.to_string()),
         };
-        let renamed = written.and_then(|()| std::fs::rename(&self.temp_path, &self.path).map_err(|error| error.to_string()));
+        let renamed =
+            written.and_then(|()| std::fs::rename(&self.temp_path, &self.path).map_err(|error| error.to_string()));
         renamed.map_err(|reason| write_error(&self.path, reason))
     }
 }

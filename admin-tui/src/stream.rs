@@ -97,7 +97,11 @@ fn parse_item(url: &str, text: &str) -> StreamItem {
     }
 }
 
-async fn connect(access: &Access, endpoint: &Endpoint, path: &str) -> Result<WebSocketStream<Box<dyn Connection>>, Failure> {
+async fn connect(
+    access: &Access,
+    endpoint: &Endpoint,
+    path: &str,
+) -> Result<WebSocketStream<Box<dyn Connection>>, Failure> {
     let unreachable = |reason: String| Failure::NoNode { tried: format!("{endpoint} {reason}") };
     let connection = dial(access, endpoint).await.map_err(unreachable)?;
     let mut request = endpoint.ws_url(path).into_client_request().map_err(|error| unreachable(error.to_string()))?;

@@ -43,7 +43,9 @@ pub fn apply(
             let token = JoinTokenRow { node: *node, expires_ms: *expires_ms, used: None };
             admission.invite(stamp_ms, secret_hash, token)
         }
-        InternalCommand::Admit { secret_hash, key_hash, node } => admission.admit(stamp_ms, secret_hash, key_hash, *node),
+        InternalCommand::Admit { secret_hash, key_hash, node } => {
+            admission.admit(stamp_ms, secret_hash, key_hash, *node)
+        }
         InternalCommand::Remove { node } => {
             admission.put(&removed_key(group, *node), &encode(&stamp_ms));
             Ok(InternalReply::Done)

@@ -24,13 +24,13 @@ use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use strowger_supervisor::task;
 
-use crate::ticker;
 use crate::core::Core;
 use crate::error::{CallError, StoreError};
 use crate::event::FenceReason;
 use crate::limits;
 use crate::raft::{LogId, Vote};
 use crate::store::{Family, Store, encode, keys};
+use crate::ticker;
 
 use crate::transport::wire::StreamKind;
 

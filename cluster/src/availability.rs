@@ -17,7 +17,7 @@ use crate::core::Core;
 use crate::store::Store;
 use crate::transport::Transport;
 use crate::transport::wire::StreamKind;
-use crate::{Cluster, ticker, limits};
+use crate::{Cluster, limits, ticker};
 
 /// Why a node must not serve reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,7 +20,7 @@ use crate::core::Core;
 use crate::error::{CaError, CallError};
 use crate::identity::{CaSet, CaStep, Keyring};
 use crate::transport::wire::StreamKind;
-use crate::{Cluster, Liveness, admission, ticker, limits};
+use crate::{Cluster, Liveness, admission, limits, ticker};
 
 /// The version of each member's [`CaSet`]; `None` without a response.
 pub type CaVersions = BTreeMap<NodeNumber, Option<u64>>;

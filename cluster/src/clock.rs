@@ -10,7 +10,7 @@ use crate::core::Core;
 use crate::event::Role;
 use crate::liveness::BootTime;
 use crate::raft::wall_clock_ms;
-use crate::{ticker, limits, propose};
+use crate::{limits, propose, ticker};
 
 /// How often the leader compares cluster time with the voters' clocks.
 const STEER_INTERVAL: Duration = Duration::from_millis(250);

@@ -27,9 +27,9 @@ use crate::core::{self, Core};
 use crate::error::{CallError, MemberError, OpenError, StoreError};
 use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member};
 use crate::identity::{self, ClusterId, Identity, JoinToken};
-use crate::proposal_queue::ProposalQueue;
 use crate::limits;
 use crate::liveness::{Peers, crash_detector, election, silence};
+use crate::proposal_queue::ProposalQueue;
 use crate::propose::{ProposalOrigin, ProposalPriority};
 use crate::raft::backlog::MatchIndexes;
 use crate::raft::log::LogStore;
@@ -54,7 +54,12 @@ pub enum RequestPriority {
 pub trait PeerHandler: Send + Sync + 'static {
     /// Handles a request from node `from`; an error is returned to it as a rejection. Runs on the cluster's runtime, so
     /// it must not block.
-    fn call(&self, from: NodeNumber, priority: RequestPriority, body: Vec<u8>) -> ServeFuture<'_, Result<Vec<u8>, String>>;
+    fn call(
+        &self,
+        from: NodeNumber,
+        priority: RequestPriority,
+        body: Vec<u8>,
+    ) -> ServeFuture<'_, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message. Must not block.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
@@ -584,7 +589,9 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
-        heartbeats: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now()).with_timeout_factor(config.timing.silence_factor)),
+        heartbeats: Arc::new(
+            HeartbeatTracker::new(identity.node, BootTime::now()).with_timeout_factor(config.timing.silence_factor),
+        ),
         watch_runtime: crash_detector::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),

@@ -16,24 +16,24 @@ use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::availability::Availability;
-use crate::ticker;
 use crate::cluster::PeerHandler;
 use crate::commits::CommitHistogram;
 use crate::config::ClusterConfig;
 use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness};
 use crate::identity::Identity;
-use crate::proposal_queue::ProposalQueue;
 use crate::limits;
 use crate::liveness::clocks::ClockConverter;
 use crate::liveness::crash_detector::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, silence, succession};
+use crate::proposal_queue::ProposalQueue;
 use crate::raft::backlog::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::{Raft, StoredMembership, wall_clock_ms};
 use crate::store::Store;
 use crate::store::keys::GroupId;
+use crate::ticker;
 use crate::transport::Transport;
 use crate::transport::wire::StreamKind;
 
@@ -300,7 +300,11 @@ impl Core {
         if !reached {
             self.availability.set_target(target_index);
         }
-        *gap = (!reached).then(|| LeaseGap { leader: grant.leader, end: target_index, until: grant.sent.plus(grant.remaining) });
+        *gap = (!reached).then(|| LeaseGap {
+            leader: grant.leader,
+            end: target_index,
+            until: grant.sent.plus(grant.remaining),
+        });
         reached
     }
 }
@@ -339,15 +343,16 @@ pub async fn renew_leases(core: Arc<Core>) {
         let Some(leader) = core.leader().filter(|leader| *leader != core.node) else {
             continue;
         };
-        if skippable_leader.take() == Some(leader) && core.leases.time_left(BootTime::now()) >= limits::RENEWAL_SKIP_THRESHOLD {
+        if skippable_leader.take() == Some(leader)
+            && core.leases.time_left(BootTime::now()) >= limits::RENEWAL_SKIP_THRESHOLD
+        {
             continue;
         }
         let offset_ms = core.leases.own_offset();
         let request = LeaseRequest { incarnation: core.incarnation, offset_ms, system_ms: Some(wall_clock_ms()) };
         let sent = BootTime::now();
         let sent_wall = wall_clock_ms();
-        let rpc =
-            core.transport.rpc::<_, LeaseResponse>(leader, StreamKind::Lease, &request, core.leases.length() / 2);
+        let rpc = core.transport.rpc::<_, LeaseResponse>(leader, StreamKind::Lease, &request, core.leases.length() / 2);
         let response = tokio::select! {
             response = rpc => response,
             // Abandon the request, so that the new leader gets one promptly.

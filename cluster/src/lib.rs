@@ -32,7 +32,6 @@
 mod admission;
 mod amnesia;
 mod availability;
-pub mod ticker;
 mod ca_rotation;
 mod changes;
 mod clock;
@@ -48,20 +47,21 @@ pub mod event;
 #[cfg(test)]
 mod frozen;
 pub mod identity;
-mod proposal_queue;
 pub mod journal;
 pub mod limits;
 mod liveness;
-mod pre_auth;
 pub mod log_copy;
 mod membership;
 pub mod offline;
+mod pre_auth;
+mod proposal_queue;
 mod propose;
 mod raft;
 pub mod repair;
 pub mod scrub;
 mod server;
 mod store;
+pub mod ticker;
 mod transport;
 mod wipe;
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, HEARTBEAT_INTERVAL, VERDICT_HOLD};
+pub use strowger_lease::limits::{
+    CLOCK_OFFSET_MAX_MS, HEARTBEAT_INTERVAL, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, VERDICT_HOLD,
+};
 
 /// While this much of its lease remains, a node skips every second renewal. Only the long leases for hosts with few
 /// cores reach it.

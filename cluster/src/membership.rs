@@ -12,12 +12,12 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 
-use crate::ticker;
 use crate::core::Core;
 use crate::error::{CallError, MemberError};
 use crate::event::{FenceReason, Liveness, Member, Role};
 use crate::limits;
 use crate::raft::{InternalCommand, Peer};
+use crate::ticker;
 use crate::transport::wire::StreamKind;
 
 /// A node's startup announcement.
@@ -133,7 +133,11 @@ impl Core {
     }
 
     /// Commits a membership change, after any change in progress.
-    async fn change_membership(&self, change: ChangeMembers<NodeNumber, Peer>, retain: bool) -> Result<(), MemberError> {
+    async fn change_membership(
+        &self,
+        change: ChangeMembers<NodeNumber, Peer>,
+        retain: bool,
+    ) -> Result<(), MemberError> {
         let changing = async {
             let _guard = self.membership_lock.lock().await;
             loop {

@@ -233,7 +233,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn burst_wait_needs_a_long_queue_and_is_bounded() {
         let (target, gap_ms) = (limits::BATCH_TARGET, limits::BURST_GAP.as_millis());
-        for (count, origin, ms) in [(1, IMMEDIATE, 0), (target, IMMEDIATE, gap_ms), (target, ProposalOrigin::Urgent, 0)] {
+        for (count, origin, ms) in [(1, IMMEDIATE, 0), (target, IMMEDIATE, gap_ms), (target, ProposalOrigin::Urgent, 0)]
+        {
             let queue = queue_with(count, origin, vec![]);
             assert_eq!(elapsed_ms(queue.wait_burst_end()).await, ms);
         }

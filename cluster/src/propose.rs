@@ -24,9 +24,9 @@ use tokio::time::Instant;
 use crate::core::Core;
 use crate::cpu_load::CpuLoad;
 use crate::error::CallError;
-use crate::proposal_queue::{ProposalLoad, ProposalQueue};
 use crate::limits;
 use crate::liveness::BootTime;
+use crate::proposal_queue::{ProposalLoad, ProposalQueue};
 use crate::raft::{EntryData, InternalCommand, InternalReply, Payload, Replies};
 use crate::transport::wire::StreamKind;
 
@@ -93,7 +93,8 @@ impl PendingProposal {
     pub fn new(proposal: Proposal, origin: ProposalOrigin) -> (Self, oneshot::Receiver<ProposalResult>) {
         let (reply_tx, reply_rx) = oneshot::channel();
         let runtime = Handle::current();
-        let pending = Self { proposal, origin, state: Arc::new(AtomicU8::new(QUEUED)), waiter: Waiter { reply_tx, runtime } };
+        let pending =
+            Self { proposal, origin, state: Arc::new(AtomicU8::new(QUEUED)), waiter: Waiter { reply_tx, runtime } };
         (pending, reply_rx)
     }
 
@@ -211,8 +212,12 @@ impl Core {
             let reply = match self.leader() {
                 Some(leader) if leader == self.node => self.propose_internal_as_leader(command.clone()).await,
                 Some(leader) => {
-                    let rpc =
-                        self.transport.rpc::<_, Option<InternalReply>>(leader, StreamKind::Internal, &command, ATTEMPT_TIMEOUT);
+                    let rpc = self.transport.rpc::<_, Option<InternalReply>>(
+                        leader,
+                        StreamKind::Internal,
+                        &command,
+                        ATTEMPT_TIMEOUT,
+                    );
                     rpc.await.ok().flatten()
                 }
                 None => None,

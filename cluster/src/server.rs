@@ -46,7 +46,12 @@ impl Core {
         WatchIdentity { greeting, key, heartbeats, closed: tokio::sync::watch::Sender::new(()) }
     }
 
-    async fn handle_request(self: Arc<Self>, from: NodeNumber, kind: StreamKind, body: Vec<u8>) -> Result<Vec<u8>, String> {
+    async fn handle_request(
+        self: Arc<Self>,
+        from: NodeNumber,
+        kind: StreamKind,
+        body: Vec<u8>,
+    ) -> Result<Vec<u8>, String> {
         // A node that may have lost data must neither vote nor accept entries.
         let is_raft_rpc =
             matches!(kind, StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer);
@@ -103,7 +108,12 @@ impl Core {
         encode_reply(result.map(|result| AppendEntriesResponse::new(result, last)))
     }
 
-    async fn call_handler(&self, from: NodeNumber, priority: RequestPriority, body: Vec<u8>) -> Result<Vec<u8>, String> {
+    async fn call_handler(
+        &self,
+        from: NodeNumber,
+        priority: RequestPriority,
+        body: Vec<u8>,
+    ) -> Result<Vec<u8>, String> {
         match self.handler.load_full() {
             Some(handler) => handler.call(from, priority, body).await,
             None => Err("the daemon is not ready".to_owned()),

@@ -37,8 +37,8 @@ use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::certificate::{Certificate, Certificates};
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::{self, DiskWatch};
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::lookup::Lookups;
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
@@ -343,8 +343,10 @@ impl Node {
         strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
         let sip_cert = sip_certificate(config, cluster.keyring().clone(), state.clone())?;
-        let certificates =
-            Certificates { https: https_certificate(config, cluster.keyring().clone())?, sip: Some(Arc::clone(&sip_cert)) };
+        let certificates = Certificates {
+            https: https_certificate(config, cluster.keyring().clone())?,
+            sip: Some(Arc::clone(&sip_cert)),
+        };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
         let audio_cache = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
@@ -405,15 +407,8 @@ impl Node {
             peers.set_actors(Arc::clone(host));
         }
         let facade = Arc::new(TelephonyFacade(telephony.clone()));
-        let context = NodeContext::new(
-            cluster.clone(),
-            state.clone(),
-            vault,
-            Arc::clone(&blobs),
-            facade,
-            alarms,
-            certificates,
-        );
+        let context =
+            NodeContext::new(cluster.clone(), state.clone(), vault, Arc::clone(&blobs), facade, alarms, certificates);
         let (receiver, service) = (telephony.clone(), Arc::clone(&context));
         peers.set_message_handler(Arc::new(move |body| {
             receiver.handle_peer_message(body) || presence::receive(&service, body)
@@ -531,7 +526,9 @@ impl Node {
             let mut others = others.filter(|node| node.is_serving() && node.id.0 != config.id);
             state.has_disk_quorum() && others.next().is_some()
         };
-        can_fail_over || TelephonyFacade(self.telephony.clone()).call_actors() == 0 || disk::check_writable(&config.data).is_ok()
+        can_fail_over
+            || TelephonyFacade(self.telephony.clone()).call_actors() == 0
+            || disk::check_writable(&config.data).is_ok()
     }
 
     /// Waits until this node is fenced and should exit: it was removed from the cluster, its state diverged, or its
@@ -648,8 +645,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
 }
 
 fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
-    context
-        .spawn_job("reporting-feed", |context| Arc::clone(&context.analytics).run_sqlite(context.alarms.clone()));
+    context.spawn_job("reporting-feed", |context| Arc::clone(&context.analytics).run_sqlite(context.alarms.clone()));
     context.spawn_job("reporting-maintenance", |context| Arc::clone(&context.analytics).run_maintenance());
     if let Some(postgres) = config.postgres.clone() {
         context.analytics.configure_postgres(postgres, context.stop.clone());

@@ -5,9 +5,9 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::poll::{DEADLINE, poll_until};
 use crate::binaries;
 use crate::deb_package::DebPackage;
+use crate::poll::{DEADLINE, poll_until};
 
 /// The modules needed for phones, trunks and queues. Others would need their own configuration files.
 const MODULES: &[&str] = &[

@@ -3,16 +3,16 @@
 mod capacity;
 pub mod conditions;
 pub mod documents;
-mod metric;
 mod guard;
+mod metric;
 pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use metric::{BenchMetric, Notes, record, recorded};
 pub use guard::{
     EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
+pub use metric::{BenchMetric, Notes, record, recorded};
 
 use std::ffi::OsStr;
 use std::path::PathBuf;

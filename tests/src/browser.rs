@@ -15,8 +15,8 @@ use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
-use crate::poll::{DEADLINE, eventually, poll_until};
 use crate::binaries;
+use crate::poll::{DEADLINE, eventually, poll_until};
 
 /// Scrolls to an element and returns its centre, unless something covers it.
 const LOCATE: &str = "(element) => {

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use self::media::MediaCommand;
 pub use self::media::{Encrypt, RtpStats};
 use crate::phone::Login;
-use crate::phone::message::{Algorithm, Message, audio_stream, authorization, audio_sdp, response_to, uri_of};
+use crate::phone::message::{Algorithm, Message, audio_sdp, audio_stream, authorization, response_to, uri_of};
 use crate::poll::{DEADLINE, eventually};
 use crate::rtp::with_crypto;
 
@@ -170,7 +170,8 @@ impl CallLoad {
     /// Retransmits each request until it gets a 200, answering digest challenges. Returns the responses with their
     /// servers.
     fn transact<'l>(&self, requests: impl Iterator<Item = Request<'l>>) -> Vec<(Message, SocketAddr)> {
-        let mut pending: BTreeMap<String, Request<'l>> = requests.map(|request| (request.message.call_id(), request)).collect();
+        let mut pending: BTreeMap<String, Request<'l>> =
+            requests.map(|request| (request.message.call_id(), request)).collect();
         let send = |request: &Request<'_>| {
             let sent = self.socket.send_to(&request.message.bytes(), request.server);
             sent.expect("loopback send succeeds");
@@ -315,8 +316,9 @@ fn authorize(request: &mut Message, challenge: &Message, login: &Login) {
     let start = request.start_line.clone();
     let mut parts = start.split(' ');
     let target = parts.next().zip(parts.next()).expect("a method and a URI");
-    let credentials =
-        challenge.all("WWW-Authenticate").find_map(|header| authorization(header, &[Algorithm::Md5], target, login.pair()));
+    let credentials = challenge
+        .all("WWW-Authenticate")
+        .find_map(|header| authorization(header, &[Algorithm::Md5], target, login.pair()));
     let via = via(&request.call_id(), "proved");
     set_header(request, "Via", via);
     set_header(request, "CSeq", format!("2 {}", target.0));

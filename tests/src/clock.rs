@@ -139,7 +139,12 @@ impl UtcTime {
         let day = day - (153 * month_from_march + 2) / 5 + 1;
         let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = era * 400 + year + u64::from(month <= 2);
-        format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}", secs_of_day / 3_600, secs_of_day / 60 % 60, secs_of_day % 60)
+        format!(
+            "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}",
+            secs_of_day / 3_600,
+            secs_of_day / 60 % 60,
+            secs_of_day % 60
+        )
     }
 
     /// The date, such as `2027-06-04`.

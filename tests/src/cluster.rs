@@ -21,7 +21,7 @@ use crate::poll::{DEADLINE, eventually};
 use crate::process::{Process, run_to_completion, wait_for_exit};
 use crate::tone;
 use crate::usage;
-use crate::{daemon, binaries};
+use crate::{binaries, daemon};
 
 /// The tone of the greeting in the test sites.
 pub const GREETING_HZ: u32 = 350;
@@ -84,7 +84,11 @@ impl Cluster {
 
     /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarts use the binaries under
     /// test.
-    pub fn start_with_binaries(bin_dir: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+    pub fn start_with_binaries(
+        bin_dir: &Path,
+        site: &str,
+        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
+    ) -> Self {
         Self::with_nodes(3, bin_dir, site, prepare)
     }
 
@@ -111,12 +115,7 @@ impl Cluster {
         Self::with_nodes(nodes, &binaries::dir(), site, prepare)
     }
 
-    fn with_nodes(
-        nodes: u8,
-        bin_dir: &Path,
-        site: &str,
-        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
-    ) -> Self {
+    fn with_nodes(nodes: u8, bin_dir: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         let mut daemon = Command::new(binaries::path_in(bin_dir, "strowgerd"));
         let network = Network::isolated();
         let dir = tempfile::tempdir().expect("temporary directory");
@@ -374,7 +373,8 @@ impl Cluster {
         eventually(DEADLINE, "the address has a holder", || {
             self.any_api().list("/v1/nodes")?.iter().find_map(|node| {
                 let held = node["service_addresses"].as_array()?;
-                let holds = held.iter().any(|held| held.as_str().or(held["address"].as_str()) == Some(expected.as_str()));
+                let holds =
+                    held.iter().any(|held| held.as_str().or(held["address"].as_str()) == Some(expected.as_str()));
                 (holds && node["state"] == "up").then(|| node_number(&node["id"]))?
             })
         })

@@ -107,8 +107,8 @@ mod tests {
                     ```sh\n$ bin/strowger say \"a b\" > x # it\n```\n\
                     | `strowger figures [--queue\\|--agent [NAME]]` | `strowgerd run` |\n";
         let found = code_snippets(page).into_iter();
-        let found =
-            found.filter_map(|(line, code, is_inline)| Some((line, parse_command(&code, "strowger")?.join(" "), is_inline)));
+        let found = found
+            .filter_map(|(line, code, is_inline)| Some((line, parse_command(&code, "strowger")?.join(" "), is_inline)));
         let found: Vec<_> = found.collect();
         let expected = [
             (2, "strowger call show 1", true),

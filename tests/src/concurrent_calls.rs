@@ -31,7 +31,13 @@ impl ConcurrentCalls {
     }
 
     /// As [`Self::establish`], round-robin over several servers.
-    pub fn establish_across(servers: &[SocketAddr], callers: Vec<Phone>, device: Phone, first: usize, count: usize) -> Self {
+    pub fn establish_across(
+        servers: &[SocketAddr],
+        callers: Vec<Phone>,
+        device: Phone,
+        first: usize,
+        count: usize,
+    ) -> Self {
         device.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
         let mut legs: Vec<Call> = (0..count)
             .map(|n| {

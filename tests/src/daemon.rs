@@ -7,8 +7,8 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::api::Api;
-use crate::process::{Process, run_to_completion};
 use crate::binaries;
+use crate::process::{Process, run_to_completion};
 
 /// A running node, killed when dropped.
 pub struct Daemon {

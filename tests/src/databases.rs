@@ -13,9 +13,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::binaries;
 use crate::poll::{DEADLINE, eventually};
 use crate::ports::free_port;
-use crate::binaries;
 
 /// Debian's UID and GID for `nobody`.
 const NOBODY: u32 = 65_534;
@@ -58,7 +58,8 @@ impl Databases {
         std::fs::write(databases.path("start.sql"), init_sql).expect("writable directory");
         // Host names cannot be resolved inside the test's network namespace.
         databases.run(
-            databases.command(Path::new("mariadb-install-db"))
+            databases
+                .command(Path::new("mariadb-install-db"))
                 .args(["--no-defaults", "--force", "--skip-test-db"])
                 .arg("--auth-root-authentication-method=normal")
                 .arg(format!("--datadir={}", databases.path("mariadb").display())),
@@ -84,7 +85,8 @@ impl Databases {
         };
         let postgres = ["-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"];
         databases.run(
-            databases.command(&databases.bin_dir.join("initdb"))
+            databases
+                .command(&databases.bin_dir.join("initdb"))
                 .args(["-U", "keeper", "-D"])
                 .arg(databases.path("postgres"))
                 .args(postgres),

@@ -9,9 +9,9 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::{DEADLINE, poll_until};
 use crate::binaries;
 use crate::deb_package::DebPackage;
+use crate::poll::{DEADLINE, poll_until};
 
 /// How long to wait for it to exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);

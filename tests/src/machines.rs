@@ -12,9 +12,9 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::binaries::{self, ip};
 use crate::netns_cluster::remove_stale_namespaces;
 use crate::poll::{DEADLINE, poll_until};
-use crate::binaries::{self, ip};
 
 /// How long to wait for a killed container to exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -114,7 +114,13 @@ impl Machine {
             let (_, output, _) = self.run("systemctl is-system-running");
             (output.trim() == "running").then_some(())
         });
-        assert!(started.is_some(), "{} has not started within {} s: {}", self.name, DEADLINE.as_secs(), self.diagnostics());
+        assert!(
+            started.is_some(),
+            "{} has not started within {} s: {}",
+            self.name,
+            DEADLINE.as_secs(),
+            self.diagnostics()
+        );
     }
 
     /// systemd's state, failed units, pending jobs and recent warnings.

@@ -58,8 +58,7 @@ impl NameServer {
 
     /// Sets a name's A and AAAA records, with a TTL in seconds.
     pub fn set_host(&self, name: &str, ttl: u32, addresses: &[&str]) {
-        let addresses =
-            addresses.iter().map(|address| -> IpAddr { address.parse().expect("valid IP address") });
+        let addresses = addresses.iter().map(|address| -> IpAddr { address.parse().expect("valid IP address") });
         let (v4, v6): (Vec<IpAddr>, Vec<IpAddr>) = addresses.partition(IpAddr::is_ipv4);
         for (kind, addresses) in [(RecordType::A, v4), (RecordType::AAAA, v6)] {
             let values = addresses.into_iter().map(RData::from).collect();

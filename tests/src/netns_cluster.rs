@@ -20,10 +20,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::api::Api;
+use crate::binaries::ip;
 use crate::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
 use crate::poll::{DEADLINE, eventually};
 use crate::process::{Process, run_to_completion, use_production_leases};
-use crate::binaries::ip;
 use crate::{binaries, tone};
 
 /// The default cluster size. Nodes are numbered from 1.

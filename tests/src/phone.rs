@@ -4,8 +4,8 @@
 //! Each phone has one socket and one thread. It follows RFC 3261 as far as tests need (transactions, retransmission,
 //! digest, CANCEL, re-INVITE), and is independent of the product's signalling, so that the two cannot share a bug.
 
-pub mod carrier;
 pub mod blf;
+pub mod carrier;
 pub mod message;
 
 mod calls;
@@ -16,9 +16,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-pub use calls::{Phase, CallView};
+pub use calls::{CallView, Phase};
 use core::Core;
-pub use core::{ReinvitePolicy, Policy};
+pub use core::{Policy, ReinvitePolicy};
 pub use message::Login;
 use message::Message;
 
@@ -309,7 +309,8 @@ impl Call {
     fn await_reinvite(&self, send: impl FnOnce()) -> Option<u16> {
         let before = self.view().history.len();
         send();
-        let view = self.wait(RESPONSE_TIMEOUT, |view| view.history.iter().skip(before).any(|&(_, status)| status >= 200))?;
+        let view =
+            self.wait(RESPONSE_TIMEOUT, |view| view.history.iter().skip(before).any(|&(_, status)| status >= 200))?;
         view.history.iter().skip(before).find(|&&(_, status)| status >= 200).map(|h| h.1)
     }
 

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::{DEADLINE, eventually, poll_until};
 use crate::binaries;
+use crate::poll::{DEADLINE, eventually, poll_until};
 
 thread_local! {
     static HAS_PRODUCTION_LEASES: Cell<bool> = const { Cell::new(false) };

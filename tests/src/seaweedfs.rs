@@ -8,8 +8,8 @@ use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
 use serde_json::json;
 
 use crate::api::Api;
-use crate::poll::{DEADLINE, eventually};
 use crate::binaries;
+use crate::poll::{DEADLINE, eventually};
 
 const HOST: &str = "127.0.0.86";
 const SECRET: &str = "s3/secret+key";

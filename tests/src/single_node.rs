@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::daemon::{Daemon, node_file};
 use crate::binaries;
+use crate::daemon::{Daemon, node_file};
 
 /// The node and its temporary directory.
 pub struct SingleNode {

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 
+use crate::binaries;
 use crate::poll::poll_until;
 use crate::process::has_exited;
-use crate::binaries;
 
 /// How many characters of SIPp's error log are shown. The first errors are the most useful.
 const ERROR_CHARS_MAX: usize = 2_000;

@@ -14,8 +14,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::phone::Phase;
 use crate::binaries;
+use crate::phone::Phase;
 use crate::tone;
 
 /// The length of the tone file, in seconds.

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::process::Process;
 use crate::binaries::{self, ip};
+use crate::process::Process;
 
 /// The host's address.
 pub const HOST_ADDRESS: &str = "192.0.2.1";

@@ -60,8 +60,7 @@ impl RegistrationStorm {
     pub fn run(servers: &[SocketAddr], logins: &[Login], ca_file: Option<&Path>) -> Self {
         let (_, hard_limit) = getrlimit(Resource::RLIMIT_NOFILE).expect("getrlimit succeeds");
         setrlimit(Resource::RLIMIT_NOFILE, hard_limit, hard_limit).expect("the soft limit can be raised");
-        let runtime =
-            Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("Tokio runtime");
+        let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("Tokio runtime");
         let connector = ca_file.map(connector);
         let phones: Vec<(SocketAddr, Login)> = servers.iter().copied().cycle().zip(logins.iter().cloned()).collect();
         let future = register_all(phones, connector);
@@ -70,14 +69,18 @@ impl RegistrationStorm {
     }
 }
 
-async fn register_all(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>) -> (Vec<f64>, usize, Vec<Connection>) {
+async fn register_all(
+    phones: Vec<(SocketAddr, Login)>,
+    connector: Option<TlsConnector>,
+) -> (Vec<f64>, usize, Vec<Connection>) {
     let started = Instant::now();
     let mut tasks = JoinSet::new();
     for (server, login) in phones {
         let connector = connector.clone();
         tasks.spawn(async move {
             let registered = timeout(REGISTER_TIMEOUT, register(server, &login, connector)).await;
-            let (connection, rejections) = registered.unwrap_or_else(|_| panic!("{} did not register in time", login.name));
+            let (connection, rejections) =
+                registered.unwrap_or_else(|_| panic!("{} did not register in time", login.name));
             (started.elapsed().as_secs_f64(), rejections, connection)
         });
     }
@@ -213,7 +216,10 @@ impl Connection {
 }
 
 /// Reads messages until one matches. Assumes that none has a body.
-async fn read_response(stream: &mut TlsStream<TcpStream>, is_final_response: impl Fn(&Message) -> bool) -> Option<Message> {
+async fn read_response(
+    stream: &mut TlsStream<TcpStream>,
+    is_final_response: impl Fn(&Message) -> bool,
+) -> Option<Message> {
     let (mut pending, mut buffer) = (Vec::new(), vec![0; 4_096]);
     loop {
         let length = stream.read(&mut buffer).await.ok().filter(|length| *length > 0)?;

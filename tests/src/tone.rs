@@ -89,7 +89,10 @@ pub fn detect(samples: &[i16], rate: u32, candidates: &[u32]) -> Option<u32> {
 
 /// The number of 100 ms windows that contain the tone.
 pub fn tone_windows(samples: &[i16], rate: u32, hz: u32) -> usize {
-    samples.chunks_exact((rate / 10) as usize).filter(|window| energy_ratio(window, rate, hz) >= ENERGY_RATIO_MIN).count()
+    samples
+        .chunks_exact((rate / 10) as usize)
+        .filter(|window| energy_ratio(window, rate, hz) >= ENERGY_RATIO_MIN)
+        .count()
 }
 
 /// The number of 100 ms windows that are louder than silence.

@@ -12,13 +12,13 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use crate::agent_calls::quantile;
-use crate::netns_cluster::site::passwords;
-use crate::netns_cluster::{NetnsCluster, in_namespace, isolate_thread};
 use crate::api::Api;
 use crate::audio_gap::RtpCapture;
 use crate::cluster::node_number;
+use crate::netns_cluster::site::passwords;
+use crate::netns_cluster::{NetnsCluster, in_namespace, isolate_thread};
 use crate::poll::{DEADLINE, eventually};
-use crate::{browser, prerequisite, binaries};
+use crate::{binaries, browser, prerequisite};
 use traffic::Traffic;
 
 const NORTH: u8 = 1;
@@ -181,7 +181,10 @@ impl TwoSites {
         eventually(2 * DEADLINE, "the building is the leader", || {
             let nodes = self.api().list("/v1/nodes")?;
             let is_voter = |role: &str| ["leader", "voter"].contains(&role);
-            nodes.iter().all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(is_voter)).then_some(())?;
+            nodes
+                .iter()
+                .all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(is_voter))
+                .then_some(())?;
             let leader = self.cluster.leader();
             if leader != building && leader != WITNESS {
                 self.cluster.terminate(leader);

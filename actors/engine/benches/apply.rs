@@ -25,7 +25,8 @@ fn contact_centre(agents: u32) -> World {
     site.agents.clear();
     for n in 0..agents {
         let extension = (2_000 + n).to_string();
-        let extension_spec = ExtensionSpec { contact: None, qualify_s: None, calls_out: None, ..ExtensionSpec::default() };
+        let extension_spec =
+            ExtensionSpec { contact: None, qualify_s: None, calls_out: None, ..ExtensionSpec::default() };
         site.extensions.insert(Extension::from(extension.as_str()), extension_spec);
         let spec = site::agent_spec(Some(&extension), &["sales"], true);
         site.agents.insert(AgentId::from(format!("agent{n}")), spec);

@@ -463,7 +463,9 @@ impl Engine {
             Err(panics) => {
                 return match decoded {
                     // These need no follow-up rules, and must fence a node on which those always panic.
-                    Ok(Some(command @ (Command::CompareHashes | Command::HashReport { .. }))) => self.execute(rows, command),
+                    Ok(Some(command @ (Command::CompareHashes | Command::HashReport { .. }))) => {
+                        self.execute(rows, command)
+                    }
                     _ => Reply::Refused(Rejection::Quarantined(panics.index)),
                 };
             }
@@ -555,7 +557,9 @@ impl Engine {
             },
             Command::SiteRevert(site) => self.apply_site(rows, site, RemovalMode::Retain, None),
             Command::SiteRollback { site, version } => self.apply_site(rows, site, RemovalMode::Retain, Some(version)),
-            Command::AgentTemporaryAssignment { tenant, agent, queue, for_ms } => self.set_temporary_assignment(&(tenant, agent), queue, for_ms),
+            Command::AgentTemporaryAssignment { tenant, agent, queue, for_ms } => {
+                self.set_temporary_assignment(&(tenant, agent), queue, for_ms)
+            }
             Command::Register(register) => self.register(&register),
             Command::CallArrived(arrived) => self.call_arrived(rows, arrived),
             Command::CallObserved { call, epoch, observations } => {
@@ -582,7 +586,9 @@ impl Engine {
             Command::AddressBarred { node, incarnation, address, reason } => {
                 self.address_barred((node, incarnation), address, reason)
             }
-            Command::AddressUnbarred { node, incarnation, address } => self.address_unbarred((node, incarnation), address),
+            Command::AddressUnbarred { node, incarnation, address } => {
+                self.address_unbarred((node, incarnation), address)
+            }
             Command::HostStatus { node, incarnation, host } => self.host_reported((node, incarnation), host),
             Command::ClockStep(step) => self.step_clock(rows, step),
             Command::SipPasswordReset { tenant, extension, sealed, former } => {
@@ -590,9 +596,7 @@ impl Engine {
             }
             Command::ConfirmDate(seen_at) => self.confirm_date(seen_at),
             Command::RaiseLevel { level } => self.raise_level(level),
-            Command::NodeAlarms { node, incarnation, alarms } => {
-                self.node_alarms_reported(node, incarnation, alarms)
-            }
+            Command::NodeAlarms { node, incarnation, alarms } => self.node_alarms_reported(node, incarnation, alarms),
             Command::BotRecovered(tenant, bot) => self.bot_recovered(tenant, bot),
             Command::DestinationStatus(seen_at) => self.record_destination_probe(seen_at),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
@@ -618,7 +622,9 @@ impl Engine {
             Command::RecordingCopies { node, copies } => self.record_replicas(rows, node, &copies),
             Command::Voicemail { tenant, message, change } => self.change_voicemail_by_id(&tenant, message, change),
             Command::VoicemailPinReset { tenant, extension } => self.reset_voicemail_pin(&(tenant, extension)),
-            Command::VoicemailSilenceChecked { message, is_silent } => self.voicemail_silence_checked(rows, message, is_silent),
+            Command::VoicemailSilenceChecked { message, is_silent } => {
+                self.voicemail_silence_checked(rows, message, is_silent)
+            }
             Command::JobProgress(row) => self.advance_job(rows, row),
             Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),

@@ -145,7 +145,11 @@ impl CallRow {
     /// remains.
     pub fn current_queue(&self) -> Option<&QueueName> {
         let attribution = self.attribution();
-        if self.queue_entry.is_some() || self.agent.is_some() { attribution.queue() } else { attribution.campaign_queue }
+        if self.queue_entry.is_some() || self.agent.is_some() {
+            attribution.queue()
+        } else {
+            attribution.campaign_queue
+        }
     }
 }
 

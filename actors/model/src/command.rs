@@ -38,15 +38,15 @@ use crate::crm::{DataSubject, EraseBatch, EraseRequest, ImportRow, Profile, Reco
 use crate::demo::SyntheticDay;
 use crate::desktop::session::WrapUpDraft;
 use crate::ids::{
-    AgentId, CallId, CaseId, CrmSyncName, CrmName, CustomerId, ErasureId, Extension, KindName, LegId, Mac, NodeId,
+    AgentId, CallId, CaseId, CrmName, CrmSyncName, CustomerId, ErasureId, Extension, KindName, LegId, Mac, NodeId,
     RecordId, RecordingId, TenantId, TokenId, TrunkName,
 };
 use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::node_alarm::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterChange;
 use crate::operations::idempotency::{KeyedResponse, KeyedStep};
 use crate::operations::job::{JobChange, QueueId};
+use crate::operations::node_alarm::NodeAlarm;
 use crate::operations::progress::JobCursor;
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::OpenTimes;
@@ -842,8 +842,12 @@ impl Reply {
         match self {
             Self::Customer { id, .. } => person.is_customer(Some(id)),
             Self::Refused(refusal) => person.is_mentioned_in(&refusal.to_string()),
-            Self::Task(TaskReply::Listed { refused, .. }) => refused.iter().any(|(_, reason)| person.is_mentioned_in(reason)),
-            Self::Task(TaskReply::Imported(done)) => done.refused.iter().any(|(_, reason)| person.is_mentioned_in(reason)),
+            Self::Task(TaskReply::Listed { refused, .. }) => {
+                refused.iter().any(|(_, reason)| person.is_mentioned_in(reason))
+            }
+            Self::Task(TaskReply::Imported(done)) => {
+                done.refused.iter().any(|(_, reason)| person.is_mentioned_in(reason))
+            }
             _ => false,
         }
     }

@@ -134,12 +134,7 @@ minted_id!(
     "A call recording, voicemail or mailbox greeting."
 );
 minted_id!(ReviewId, "rev_", "a review id such as rev_0000000001A46", "A quality review.");
-minted_id!(
-    CaseId,
-    "case_",
-    "a case id such as case_0000000001A46",
-    "A customer service case, such as a complaint."
-);
+minted_id!(CaseId, "case_", "a case id such as case_0000000001A46", "A customer service case, such as a complaint.");
 
 minted_id!(ListId, "list_", "a list id such as list_0000000001A46", "A lead list.");
 

@@ -42,4 +42,4 @@ pub mod trunk;
 pub mod voicemail;
 
 pub use strowger_port::{self as ports, encoding};
-pub use strowger_types::{amd, call_state, codec, countries, toml_error, named_enum, srtp};
+pub use strowger_types::{amd, call_state, codec, countries, named_enum, srtp, toml_error};

@@ -283,7 +283,9 @@ impl CallRow {
     fn is_notified(&self, leg: &LegRow, observed: &CallObserved) -> bool {
         let observed_leg = observed.legs.get(&leg.id);
         let is_agent_leg = matches!(leg.role, LegRole::Agent(_));
-        is_agent_leg || self.recording.notice.is_none() || observed_leg.is_none_or(|observed_leg| observed_leg.played_recording_notice)
+        is_agent_leg
+            || self.recording.notice.is_none()
+            || observed_leg.is_none_or(|observed_leg| observed_leg.played_recording_notice)
     }
 
     /// The recording notice to play to this leg instead of `audio`, if any. A queued caller hears it while waiting. In

@@ -83,12 +83,14 @@ pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
 pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
-pub use self::report::{ReportInterval, ReportChart, ReportSchedule, ReportFormat, ReportSubject, ReportSpec, SavedReportSpec};
+pub use self::report::{
+    ReportChart, ReportFormat, ReportInterval, ReportSchedule, ReportSpec, ReportSubject, SavedReportSpec,
+};
 pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
 pub use self::ringing::{Alerting, ExternalPhone};
 pub use self::route::RouteSpec;
 pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
-pub use self::segmentation::{SegmentationSpec, SegmentSpec, TierSpec, ValueType, ValueSpec};
+pub use self::segmentation::{SegmentSpec, SegmentationSpec, TierSpec, ValueSpec, ValueType};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
 pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
@@ -101,8 +103,8 @@ pub use self::webhook::WebhookSpec;
 use crate::acd::skill::SkillRule;
 use crate::conversation::Medium;
 use crate::ids::{
-    AccountId, AgentId, BlobId, ClientName, CrmSyncName, CrmName, Extension, FlowName, GroupName, HoursName, LookupName,
-    MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId, TrunkName, WebhookName,
+    AccountId, AgentId, BlobId, ClientName, CrmName, CrmSyncName, Extension, FlowName, GroupName, HoursName,
+    LookupName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId, TrunkName, WebhookName,
 };
 use crate::ivr::speech::{DtmfDigit, Language};
 use crate::limits;

@@ -30,7 +30,8 @@ impl CallState {
             return;
         };
         let leg_state = self.observed.legs.get(&caller.id);
-        let has_leg = leg_state.is_some_and(|leg_state| leg_state.phase < LegPhase::Ending && (leg_state.is_resumed || !row.moved));
+        let has_leg = leg_state
+            .is_some_and(|leg_state| leg_state.phase < LegPhase::Ending && (leg_state.is_resumed || !row.moved));
         if !has_leg || caller.desired != DesiredLegState::Alert || !self.outbox.is_empty() {
             return;
         }

@@ -192,7 +192,8 @@ impl CallState {
 
     /// Whether an effect must wait because it would expose the remaining secure digits.
     pub(super) fn is_deferred_by_secure_dtmf(&self, effect: &Effect) -> bool {
-        let connects = matches!(effect, Effect::SetAudio(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_)));
+        let connects =
+            matches!(effect, Effect::SetAudio(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_)));
         connects && self.secure_input_leg().is_some()
     }
 

@@ -181,7 +181,8 @@ impl Windows {
     /// Stores a published window. During a handover both actors publish, and the longer history wins.
     pub(crate) fn accept(&self, queue: TenantKey<QueueName>, window: Window) {
         let mut windows = self.lock();
-        let is_better = |cached: &Window| cached.is_fresh(window.updated_at) && cached.trend().count() > window.trend().count();
+        let is_better =
+            |cached: &Window| cached.is_fresh(window.updated_at) && cached.trend().count() > window.trend().count();
         if !windows.get(&queue).is_some_and(is_better) {
             windows.insert(queue, window);
         }

@@ -97,7 +97,8 @@ impl State {
             return;
         };
         let reports = self.compare.reports.iter();
-        let diverged: Vec<NodeId> = reports.filter(|(_, hash)| **hash != majority_hash).map(|(node, _)| *node).collect();
+        let diverged: Vec<NodeId> =
+            reports.filter(|(_, hash)| **hash != majority_hash).map(|(node, _)| *node).collect();
         let index = self.compare.index;
         for node in diverged {
             if self.diverged_at(node).is_some() {

@@ -67,8 +67,8 @@ use strowger_model::ids::{
     AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TenantKey, TrunkName, mint,
 };
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::dead_letter::DeadLetterRow;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::progress::JobCursor;
 use strowger_model::operations::quarantine::QuarantineRow;
 use strowger_model::operations::removed::RemovedRow;

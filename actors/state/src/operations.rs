@@ -32,7 +32,11 @@ impl State {
 /// The e-mail connector recognises erased senders by the marks in `Table::Erasure` and `Table::Erased`. A restore must
 /// therefore keep the marks of all later erasures and their key, even of people who are not in the restored data.
 pub fn restore_commands(now: TimeMs) -> [Command; 3] {
-    [Command::Restored, Command::RaiseLevel { level: FEATURE_LEVEL }, Command::RestoreHold(RestoreHoldChange::Begin(now))]
+    [
+        Command::Restored,
+        Command::RaiseLevel { level: FEATURE_LEVEL },
+        Command::RestoreHold(RestoreHoldChange::Begin(now)),
+    ]
 }
 
 impl State {

@@ -2,16 +2,17 @@
 //! which commit.
 
 mod admission;
-mod dtmf_routing;
-mod menus;
-mod guests;
 mod agent_hangup;
+mod dtmf_routing;
 pub mod fake_legs;
+mod guests;
+mod menus;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use fake_legs::{END_COMMITTED, FakeLegs};
 use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
@@ -33,7 +34,6 @@ use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Propose
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
-use fake_legs::{END_COMMITTED, FakeLegs};
 
 /// Commits immediately, unless the test simulates a loss of quorum.
 struct FakeCluster {
@@ -111,8 +111,7 @@ impl Fixture {
             legs: Arc::new(FakeLegs(sender)),
             node: NodeId(1),
         };
-        let call_registry =
-            CallRegistry::start(NodeId(1), context).await.expect("the call registry starts");
+        let call_registry = CallRegistry::start(NodeId(1), context).await.expect("the call registry starts");
         let fixture = Self { cluster, call_registry, requests, limiter: CallLimiter::new(4), received_at: None };
         fixture.node_up(1);
         fixture.commit(&Command::SiteApply(SiteApply {
@@ -487,7 +486,8 @@ async fn bridge_under_new_epoch_is_dropped_silently_and_resumed() {
     let (c, f) = (caller.n(), far.n());
     fixture.restart_node(call);
     fixture.expect(&[&format!("forget {c}"), &format!("forget {f}")]).await;
-    let resumed = [format!("resume {c}"), format!("resume {f}"), format!("hear {c} bridge"), format!("hear {f} bridge")];
+    let resumed =
+        [format!("resume {c}"), format!("resume {f}"), format!("hear {c} bridge"), format!("hear {f} bridge")];
     let resumed: Vec<&str> = resumed.iter().map(String::as_str).collect();
     fixture.expect(&resumed).await;
     fixture.event(call, far, ended(Cause::NORMAL));

@@ -194,7 +194,8 @@ fn assert_ending(log: &Log, call: Option<CallId>) {
     let state = state.read();
     let row = call.and_then(|call| state.calls.get(&call));
     let row = row.expect("the call remains until its owner ends the other leg");
-    let is_ending = |leg: &LegRow| leg.observed == ObservedLegState::Ended || matches!(leg.desired, DesiredLegState::End(_));
+    let is_ending =
+        |leg: &LegRow| leg.observed == ObservedLegState::Ended || matches!(leg.desired, DesiredLegState::End(_));
     assert!(row.legs.iter().all(is_ending), "{row:?}");
 }
 

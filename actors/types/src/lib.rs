@@ -8,9 +8,9 @@ pub mod call_state;
 pub mod codec;
 pub mod countries;
 mod enums;
-pub mod toml_error;
 pub mod srtp;
 mod tls;
+pub mod toml_error;
 pub mod wire;
 
 /// The built-in record kind that holds a customer's contact history.

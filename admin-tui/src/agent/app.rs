@@ -18,9 +18,9 @@ use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskP
 
 use super::cases::Cases;
 use super::desk::{DeskStage, ScriptProgress, child_outcomes};
+use super::i18n::{Language, Text};
 use super::keys::{self, AgentKeyAction};
 use super::wrap_up::{self, WrapUpEditor};
-use super::i18n::{Language, Text};
 use crate::error::Failure;
 use crate::text;
 
@@ -293,7 +293,9 @@ impl App {
             }
             Mode::Choice(AgentKeyAction::Pause) => self.desk.pauses.clone(),
             Mode::Choice(key_action) => self.customer_choices(key_action),
-            Mode::Normal | Mode::Note | Mode::Case | Mode::FieldAnswer | Mode::Interrupted | Mode::Typing(..) => Vec::new(),
+            Mode::Normal | Mode::Note | Mode::Case | Mode::FieldAnswer | Mode::Interrupted | Mode::Typing(..) => {
+                Vec::new()
+            }
         }
     }
 
@@ -411,7 +413,8 @@ impl App {
         }
         self.needs_refresh = true;
         let error = outcome.as_ref().err();
-        let is_unreachable = error.is_some_and(|error| matches!(error, Failure::NoNode { .. } | Failure::NoResponse { .. }));
+        let is_unreachable =
+            error.is_some_and(|error| matches!(error, Failure::NoNode { .. } | Failure::NoResponse { .. }));
         for action in actions {
             self.editor.on_response(action, outcome.is_ok(), is_unreachable, now);
             self.on_script_response(action, outcome.is_ok(), is_unreachable, now);
@@ -439,7 +442,8 @@ impl App {
             }
             [
                 ..,
-                action @ (Action::Note { call, .. } | Action::SubmitWrapUp { call, .. } | Action::KeyField { call, .. }),
+                action
+                @ (Action::Note { call, .. } | Action::SubmitWrapUp { call, .. } | Action::KeyField { call, .. }),
             ] if is_unreachable && *call != self.note.call => {
                 self.retries.push((retry_at, action.clone()));
             }

@@ -14,12 +14,12 @@ use jiff::tz::TimeZone;
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
-use strowger_api::{Customer, DeskCall, DeskScreenPop, DeskContact};
+use strowger_api::{Customer, DeskCall, DeskContact, DeskScreenPop};
 
 use super::app::{App, Mode};
 use super::desk::{DeskStage, child_outcomes, current_step};
-use super::keys::{self, AgentKeyAction};
 use super::i18n::{Language, Text};
+use super::keys::{self, AgentKeyAction};
 use crate::limits;
 use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 
@@ -409,7 +409,8 @@ fn day(at: &str, zone: &TimeZone) -> Option<jiff::civil::Date> {
 
 fn contact_rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
     let contacts = app.desk.screen_pop.iter().flat_map(|screen_pop| &screen_pop.contacts);
-    let mut rows: Vec<Row> = contacts.map(|contact| Row::Line(contact_line(app, contact, columns), Style::new())).collect();
+    let mut rows: Vec<Row> =
+        contacts.map(|contact| Row::Line(contact_line(app, contact, columns), Style::new())).collect();
     if !rows.is_empty() {
         let heading = Text::LastContacts.localise(app.language);
         rows.insert(0, rule(heading, columns, theme));

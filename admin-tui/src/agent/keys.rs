@@ -3,8 +3,8 @@
 use strowger_api::Desk;
 
 use super::desk::{DeskStage, required_fields};
-use super::wrap_up::existing_case;
 use super::i18n::Text;
+use super::wrap_up::existing_case;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentKeyAction {
@@ -97,13 +97,21 @@ impl AgentKeyAction {
     pub fn takes_text(self) -> bool {
         matches!(
             self,
-            Self::CaseNote | Self::CaseField | Self::ScheduleCallback | Self::LeadProduct | Self::LeadNote | Self::LeadNext
+            Self::CaseNote
+                | Self::CaseField
+                | Self::ScheduleCallback
+                | Self::LeadProduct
+                | Self::LeadNote
+                | Self::LeadNext
         )
     }
 
     /// True for a shortcut that is shown next to its subject instead of in the key bar.
     pub fn is_inline(self) -> bool {
-        matches!(self, Self::OfferAccepted | Self::OfferDeclined | Self::Confirm | Self::FillField | Self::Records | Self::Note)
+        matches!(
+            self,
+            Self::OfferAccepted | Self::OfferDeclined | Self::Confirm | Self::FillField | Self::Records | Self::Note
+        )
     }
 }
 
@@ -130,7 +138,7 @@ macro_rules! keys {
     };
 }
 
-use DeskStage::{Consulting, Dialling, Idle, Held, NoPhone, Paused, Ringing, SignedOut, Talking, WrapUp};
+use DeskStage::{Consulting, Dialling, Held, Idle, NoPhone, Paused, Ringing, SignedOut, Talking, WrapUp};
 
 const RINGING: &[DeskStage] = &[Ringing];
 const TALKING: &[DeskStage] = &[Talking];

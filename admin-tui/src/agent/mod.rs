@@ -15,11 +15,11 @@ mod app;
 mod cases;
 mod desk;
 mod draw;
+mod i18n;
 mod keys;
-mod wrap_up;
 #[cfg(test)]
 mod tests;
-mod i18n;
+mod wrap_up;
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -28,12 +28,12 @@ use app::{App, Effect, Msg};
 use crossterm::event::{Event, EventStream, MouseButton, MouseEventKind};
 use draw::AgentTheme;
 use futures_util::StreamExt;
+use i18n::Language;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use strowger_api::{CasePage, ops};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
-use i18n::Language;
 
 use crate::client::Client;
 use crate::console::terminal::Screen;
@@ -54,7 +54,8 @@ pub fn run(client: Client) -> Result<(), Failure> {
     // Commands need a longer timeout: they wait for the Raft commit, and a note may be queued behind the previous one.
     let commands = client.fork(limits::RESPONSE_TIMEOUT)?;
     let terminal_error = |error: io::Error| Failure::terminal(error.to_string());
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(terminal_error)?;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(terminal_error)?;
     let result = runtime.block_on(event_loop(client, commands)).map_err(terminal_error);
     runtime.shutdown_background();
     result
@@ -167,7 +168,9 @@ fn perform(client: &Client, effect: Effect) -> Msg {
             let result = client.call(ops::agent_desk());
             Msg::DeskLoaded(client.endpoint(client.attached()).host, Box::new(result))
         }
-        Effect::SearchFaq(question) => Msg::FaqLoaded(client.call(ops::faq_list().param("limit", 5).param("q", &question))),
+        Effect::SearchFaq(question) => {
+            Msg::FaqLoaded(client.call(ops::faq_list().param("limit", 5).param("q", &question)))
+        }
         Effect::SearchProducts(call, query) => {
             // At most nine, since a digit selects one.
             let request = ops::product_search().param("limit", 9).param("call", &call).param("q", &query);

@@ -154,7 +154,9 @@ pub(super) fn check_cancelled() -> Result<(), Failure> {
 
 /// Refuses a file that differs from the previewed one.
 pub(super) fn check_unchanged(source: Source) -> Result<Source, Error> {
-    if let Some(digest) = OBSERVER.with_borrow(|observer| observer.as_ref().map(|observer| Arc::clone(&observer.digest))) {
+    if let Some(digest) =
+        OBSERVER.with_borrow(|observer| observer.as_ref().map(|observer| Arc::clone(&observer.digest)))
+    {
         let hash = blake3::Hasher::new().update_reader(source.reader())?.finalize();
         if *digest.get_or_init(|| hash) != hash {
             return Err(Error::new("the file has changed since its preview", "press Enter to preview it again"));

@@ -13,7 +13,8 @@ const SYNONYMS: [(&str, &str); 3] = [("add", "create"), ("set", "edit"), ("remov
 /// Applies the rules to a command, and to the subtrees of the subcommands that `is_needed` selects.
 pub fn apply(command: Command, is_needed: &dyn Fn(&Command) -> bool) -> Command {
     let has_limit = option(&command, "limit").is_some();
-    let unused_synonyms: Vec<_> = SYNONYMS.into_iter().filter(|(_, synonym)| command.find_subcommand(synonym).is_none()).collect();
+    let unused_synonyms: Vec<_> =
+        SYNONYMS.into_iter().filter(|(_, synonym)| command.find_subcommand(synonym).is_none()).collect();
     let noun = command.get_name().to_owned();
     period::add_options(command.mut_args(|arg| rename_option(arg, has_limit))).mut_subcommands(|verb| {
         if !is_needed(&verb) {

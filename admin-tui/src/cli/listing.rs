@@ -411,7 +411,8 @@ mod tests {
     fn lists_sort_by_heading_or_field() {
         let queues = [("a", json!(3)), ("b", json!(null)), ("c", json!(20))];
         let queues = queues.map(|(name, wait)| json!({"name": name, "longest_wait_ms": wait}));
-        for (sort, expected) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")] {
+        for (sort, expected) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")]
+        {
             let order = ListDisplayArgs { sort: Some(sort.to_owned()), watch: false };
             order.check(&shape::QUEUE).expect("known column");
             let mut items = queues.to_vec();

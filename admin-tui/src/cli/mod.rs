@@ -215,7 +215,11 @@ fn dispatch(
 }
 
 /// Loads the token and CA certificate, and creates a client for the nodes at `api`.
-fn session(api: &[String], credentials: &CredentialFiles, (output, timeout): (Output, Duration)) -> Result<Session, Failure> {
+fn session(
+    api: &[String],
+    credentials: &CredentialFiles,
+    (output, timeout): (Output, Duration),
+) -> Result<Session, Failure> {
     let files = credentials.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
     let client = Client::new(access, timeout)?;

@@ -73,7 +73,8 @@ impl Rejects {
 
     /// Rejects each of `rows` whose line appears in `listed`, at most once.
     pub fn add_listed(&mut self, rows: &[Row], listed: &[CustomerReject]) {
-        let reasons: BTreeMap<u64, &str> = listed.iter().rev().map(|reject| (reject.line, reject.reason.as_str())).collect();
+        let reasons: BTreeMap<u64, &str> =
+            listed.iter().rev().map(|reject| (reject.line, reject.reason.as_str())).collect();
         for row in rows {
             if let Some(reason) = reasons.get(&row.line) {
                 self.add(row, reason);

@@ -117,7 +117,8 @@ impl TableArgs {
                 embedded_import::check_cancelled()?;
                 import(&std::mem::take(&mut batch))?;
                 bytes = 0;
-                if !embedded_import::emit(|| ImportEvent::Rows(done)) && last_report.elapsed() > Duration::from_secs(1) {
+                if !embedded_import::emit(|| ImportEvent::Rows(done)) && last_report.elapsed() > Duration::from_secs(1)
+                {
                     last_report = Instant::now();
                     let rate = u128::from(done) * 1_000 / started.elapsed().as_millis();
                     note!("{done} of {} rows, {rate} rows/s", table.row_count);

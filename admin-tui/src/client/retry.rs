@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, ops};
 
-use super::{Client, AttemptError};
+use super::{AttemptError, Client};
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;

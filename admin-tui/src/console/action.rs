@@ -7,12 +7,12 @@ pub mod bulk;
 mod callback;
 pub mod config;
 mod conversation;
+mod crm;
 mod hours;
 pub mod menu;
 mod page;
 mod recording;
 mod resource;
-mod crm;
 mod team;
 
 use std::time::Instant;
@@ -22,12 +22,14 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Agent};
 
 use super::app::{App, Effect, Mode};
-use super::prompt::{CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose, PromptReply};
+use super::i18n::english;
 use super::keys::{ConsoleKeyAction, Verb};
+use super::prompt::{
+    CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose, PromptReply,
+};
 use super::resource::invocation::{Invocation, OperationRequest};
 use super::target::{Target, TargetKind};
 use super::views::{agent_label, breadcrumb, target_name};
-use super::i18n::english;
 use crate::error::Failure;
 use crate::text;
 
@@ -377,13 +379,14 @@ impl App {
             }
             PhoneAction::Recording(call) => {
                 let label = name(TargetKind::Call, &call);
-                let description =
-                    translations.format("play recording of {call} on {at}", &[("call", label.as_str()), ("at", at.as_str())]);
+                let description = translations
+                    .format("play recording of {call} on {at}", &[("call", label.as_str()), ("at", at.as_str())]);
                 Plan::Run(play(description, ops::recording_play(&call), &at))
             }
             PhoneAction::Message(id) => {
                 let label = breadcrumb(&self.model, translations, &Target::new(TargetKind::Message, &id));
-                let description = translations.format("play {message} on {at}", &[("message", label.as_str()), ("at", at.as_str())]);
+                let description =
+                    translations.format("play {message} on {at}", &[("message", label.as_str()), ("at", at.as_str())]);
                 Plan::Run(play(description, ops::mailbox_play(&id), &at))
             }
         }
@@ -514,7 +517,11 @@ impl App {
             (TargetKind::Trunk, Verb::Disable | Verb::Enable) => {
                 let set_enabled = |on| Action::TrunkEnable { trunk: id.clone(), on };
                 if verb == Verb::Enable {
-                    return Plan::Run(command_action(format("return {who} to service"), set_enabled(true), Some(set_enabled(false))));
+                    return Plan::Run(command_action(
+                        format("return {who} to service"),
+                        set_enabled(true),
+                        Some(set_enabled(false)),
+                    ));
                 }
                 let description = format("disable outbound calls on {who}");
                 Plan::Confirm(command_action(description, set_enabled(false), Some(set_enabled(true))))
@@ -552,8 +559,8 @@ impl App {
             PromptPurpose::Prefer(call) => {
                 let label = name(TargetKind::Call, &call);
                 let agent = name(TargetKind::Agent, &answer);
-                let description =
-                    translations.format("reserve {call} for {agent}", &[("call", label.as_str()), ("agent", agent.as_str())]);
+                let description = translations
+                    .format("reserve {call} for {agent}", &[("call", label.as_str()), ("agent", agent.as_str())]);
                 let action = Action::CallPrefer { call, agent: answer };
                 Plan::Run(command_action(description, action, None))
             }
@@ -567,7 +574,8 @@ impl App {
             PromptPurpose::Forward(extension) => {
                 let number = Some(answer).filter(|number| !number.is_empty());
                 let to = number.clone().unwrap_or_else(|| "-".to_owned());
-                let description = translations.format("forward {who} to {to}", &[("who", extension.as_str()), ("to", to.as_str())]);
+                let description =
+                    translations.format("forward {who} to {to}", &[("who", extension.as_str()), ("to", to.as_str())]);
                 let clears_all = number.is_none();
                 let action = Action::ExtensionForward {
                     extension,
@@ -583,8 +591,8 @@ impl App {
             }
             PromptPurpose::ForwardVoicemail(message) => {
                 let label = name(TargetKind::Message, &message);
-                let description =
-                    translations.format("assign {message} to {to}", &[("message", label.as_str()), ("to", answer.as_str())]);
+                let description = translations
+                    .format("assign {message} to {to}", &[("message", label.as_str()), ("to", answer.as_str())]);
                 let request = WriteRequest::send(ops::mailbox_forward(&message), json!({ "to": answer }));
                 Plan::Run(UserAction::new(&description, request, None))
             }
@@ -598,7 +606,8 @@ impl App {
             PromptPurpose::TransferConversation(id) => self.transfer_conversation(&id, &answer),
             PromptPurpose::Score(call) => self.plan_rating(&call, &answer),
             PromptPurpose::Dial(to) => {
-                let description = translations.format("call {to} from {at}", &[("to", to.as_str()), ("at", answer.as_str())]);
+                let description =
+                    translations.format("call {to} from {at}", &[("to", to.as_str()), ("at", answer.as_str())]);
                 let action = Action::CallDial {
                     extension: answer,
                     to,
@@ -615,7 +624,8 @@ impl App {
                 Ok(seconds) => {
                     let text =
                         if open { english("open {hours} for {time}") } else { english("close {hours} for {time}") };
-                    let description = translations.format(text, &[("hours", hours.as_str()), ("time", answer.as_str())]);
+                    let description =
+                        translations.format(text, &[("hours", hours.as_str()), ("time", answer.as_str())]);
                     let mut schedule = self.model.hours.iter();
                     let schedule = schedule.find(|entry| entry.name == hours);
                     let follows_schedule = schedule.is_some_and(|hours| hours.overridden_until_at.is_none());

@@ -14,23 +14,23 @@ use strowger_api::Event;
 pub use self::position::Position;
 use super::action::UserAction;
 use super::action::bulk::{BulkRun, Marks};
-use super::prompt::InputPrompt;
-use super::scheduler::FetchRequest;
+use super::dry_run::DryRunProgress;
 use super::form::Form;
 use super::form::job::{Job, Outcome};
 use super::grid::{CursorMove, Grid, Selection, Sort};
-use super::input_guard::InputGuard;
 use super::grid_cache::{GridCache, GridCacheKey, is_cursor_key};
+use super::i18n::{Languages, Translations};
+use super::input_guard::InputGuard;
 use super::keys::{BINDINGS, Binding, ConsoleKeyAction, find_binding};
 use super::model::{Model, Topic, TopicResponse, affected_topics};
 use super::mouse::HitArea;
+use super::prompt::InputPrompt;
 use super::resource::catalogue;
 use super::resource::invocation::Invocation;
+use super::scheduler::FetchRequest;
 use super::target::{Target, TargetKind};
-use super::dry_run::DryRunProgress;
 use super::view::{Pane, View};
 use super::views::{self, Line, ViewContext};
-use super::i18n::{Languages, Translations};
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
@@ -560,7 +560,8 @@ impl App {
             return Some(translations.translate("read-only mode: press R to allow changes"));
         }
         let kind = self.intended_target(now).map(|target| target.kind);
-        (!self.permits(key_action, kind)).then(|| translations.translate("not available here, or not permitted for your role"))
+        (!self.permits(key_action, kind))
+            .then(|| translations.translate("not available here, or not permitted for your role"))
     }
 
     pub(super) fn dispatch(&mut self, key_action: ConsoleKeyAction, now: Instant) -> Vec<Effect> {

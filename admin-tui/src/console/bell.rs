@@ -59,8 +59,11 @@ mod tests {
             (62, "billing", true, false),
         ] {
             bell.is_muted = is_muted;
-            let queue =
-                DashboardQueue { name: name.to_owned(), breaches: vec!["wait".to_owned()], ..DashboardQueue::default() };
+            let queue = DashboardQueue {
+                name: name.to_owned(),
+                breaches: vec!["wait".to_owned()],
+                ..DashboardQueue::default()
+            };
             assert_eq!(bell.observe(&[queue], start + Duration::from_secs(second)), rings, "{second}");
         }
     }

@@ -11,11 +11,11 @@ use tokio::task::JoinHandle;
 
 use super::action::{UserAction, WriteRequest};
 use super::app::Msg;
-use super::scheduler::FetchRequest;
+use super::dry_run::DryRunPage;
 use super::mirror::Mirrors;
 use super::model::{CallReasons, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript};
 use super::resource::permissions::Permissions;
-use super::dry_run::DryRunPage;
+use super::scheduler::FetchRequest;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::stream::{EventStream, StreamItem};
@@ -120,7 +120,9 @@ fn fetch(client: &Client, request: &FetchRequest) -> Result<TopicResponse, Failu
         Topic::Hours => TopicResponse::Hours(client.get(path)?),
         Topic::Customers => TopicResponse::Customers(client.get(path)?),
         Topic::CustomerDetails => TopicResponse::CustomerDetails(client.get(path)?),
-        Topic::CustomerRecords => TopicResponse::CustomerRecords(PathResponse::new(path, customer_records(client, path)?)),
+        Topic::CustomerRecords => {
+            TopicResponse::CustomerRecords(PathResponse::new(path, customer_records(client, path)?))
+        }
         Topic::CustomerCases => TopicResponse::CustomerCases(PathResponse::new(path, client.get(path)?)),
         Topic::Versions => TopicResponse::Versions(PathResponse::new(path, client.get(path)?)),
         Topic::Cdr => TopicResponse::Cdr(client.get(path)?),
@@ -166,7 +168,8 @@ fn customer_records(client: &Client, customer: &str) -> Result<Vec<CustomerRecor
     let mut found = Vec::new();
     // Skip the first kind, which describes the customer fields.
     for kind in kinds.into_iter().skip(1) {
-        let request = ops::record_list(&kind.name).param("customer", customer).param("limit", limits::CUSTOMER_RECORDS_SHOWN);
+        let request =
+            ops::record_list(&kind.name).param("customer", customer).param("limit", limits::CUSTOMER_RECORDS_SHOWN);
         let records = client.call(request)?;
         found.push(CustomerRecords { kind, records });
     }

@@ -7,8 +7,8 @@ mod layout;
 use std::cmp::Reverse;
 use std::sync::OnceLock;
 
-use super::target::{HasTarget, Target, TargetKind};
 use super::i18n::Translations;
+use super::target::{HasTarget, Target, TargetKind};
 use crate::render::Align;
 use crate::text;
 

@@ -56,7 +56,7 @@ impl App {
             Mode::Confirm(_) => "yY".contains(c),
             Mode::Bulk(_) => "yYujkgG".contains(c),
             Mode::Page(page) => {
-                use ConsoleKeyAction::{Command, Navigate, Language, Quit, Show};
+                use ConsoleKeyAction::{Command, Language, Navigate, Quit, Show};
                 let action = find_binding(code, None).map(|binding| binding.action);
                 matches!(action, Some(Command | Navigate(_) | Language | Quit | Show(_)))
                     || page.keys(self.is_read_only).iter().any(|((_, key), _)| *key == code)

@@ -201,7 +201,7 @@ macro_rules! bindings {
 use ConsoleKeyAction::Do;
 use KeyCode::{BackTab, Char, Down, End, Enter, Esc, Home, Left, PageDown, PageUp, Right, Tab, Up};
 use TargetKind::{
-    Agent, Call, Callback, Campaign, Case, Customer, Hours, Message, Node, Phone, Cdr, Task, Trunk, Abandoned,
+    Abandoned, Agent, Call, Callback, Campaign, Case, Cdr, Customer, Hours, Message, Node, Phone, Task, Trunk,
 };
 
 /// All commands, in key bar order.

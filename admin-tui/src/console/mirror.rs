@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use strowger_api::{Agent, DashboardQueue, Call, LiveChanges, ops};
+use strowger_api::{Agent, Call, DashboardQueue, LiveChanges, ops};
 
-use super::scheduler::FetchRequest;
 use super::model::{Topic, TopicResponse};
+use super::scheduler::FetchRequest;
 use crate::client::Client;
 use crate::error::Failure;
 use crate::limits;
@@ -87,7 +87,8 @@ impl Mirror {
             Topic::Agents => TopicResponse::Agents(self.agents.values().cloned().collect()),
             Topic::Calls => TopicResponse::Calls(self.calls.values().cloned().collect()),
             _ => {
-                let ranked: BTreeMap<u32, &DashboardQueue> = changes.ranks.into_iter().zip(self.queues.values()).collect();
+                let ranked: BTreeMap<u32, &DashboardQueue> =
+                    changes.ranks.into_iter().zip(self.queues.values()).collect();
                 let mut dashboard = changes.dashboard.unwrap_or_default();
                 dashboard.queues = ranked.into_values().cloned().collect();
                 TopicResponse::Dashboard(Box::new(dashboard))
@@ -122,7 +123,9 @@ mod tests {
                 ranks: ranks.to_vec(),
                 ..LiveChanges::default()
             };
-            let TopicResponse::Dashboard(dashboard) = mirror.apply(Topic::Dashboard, changes) else { panic!("not a dashboard") };
+            let TopicResponse::Dashboard(dashboard) = mirror.apply(Topic::Dashboard, changes) else {
+                panic!("not a dashboard")
+            };
             dashboard.queues.iter().map(|queue| format!("{}{}", queue.name, queue.waiting)).collect::<Vec<_>>()
         };
         assert_eq!(apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]), ["c2", "a1", "b0"]);

@@ -22,36 +22,36 @@
 
 mod action;
 pub(crate) mod app;
-mod prompt;
 mod bell;
 mod draw;
-mod scheduler;
+mod dry_run;
 pub(crate) mod feed;
 #[cfg(test)]
 mod feed_tests;
 mod form;
 mod grid;
-mod input_guard;
 mod grid_cache;
+pub(crate) mod historical;
+mod i18n;
+mod input_guard;
+mod key_priority;
 mod keys;
 mod mirror;
 mod model;
 mod mouse;
-mod key_priority;
 mod page;
-mod transfers;
-pub(crate) mod historical;
 mod paths;
+mod prompt;
 mod resource;
+mod scheduler;
+mod subscriptions;
 mod target;
 pub(crate) mod terminal;
 #[cfg(test)]
 mod tests;
-mod dry_run;
+mod transfers;
 mod view;
 mod views;
-mod subscriptions;
-mod i18n;
 
 use std::io::{self, IsTerminal};
 use std::time::Instant;
@@ -67,8 +67,8 @@ use crate::error::Failure;
 use crate::limits;
 use app::{App, Effect, Msg};
 use draw::Theme;
-use terminal::Screen;
 use i18n::Languages;
+use terminal::Screen;
 
 /// Console options.
 #[derive(Clone, Debug, Default, clap::Args)]

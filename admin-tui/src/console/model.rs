@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 
 use jiff::tz::TimeZone;
 use strowger_api::{
-    self as api, AbandonedCaller, Agent, Dashboard, Call, CallStats, Callback, Campaign, Case, CaseKind, CasePage, Cdr,
-    Cluster, Customer, CustomerDetails, Hours, Mailbox, Node, HistoricalVersion, PendingWriteBack, Recording, Registration,
-    Task, TaskPage, Trunk, VoicemailMessage,
+    self as api, AbandonedCaller, Agent, Call, CallStats, Callback, Campaign, Case, CaseKind, CasePage, Cdr, Cluster,
+    Customer, CustomerDetails, Dashboard, HistoricalVersion, Hours, Mailbox, Node, PendingWriteBack, Recording,
+    Registration, Task, TaskPage, Trunk, VoicemailMessage,
 };
 use strowger_api::{Canary, KpiTarget};
 
-use super::scheduler::{FetchScheduler, Freshness};
+use super::dry_run::{DryRunPage, DryRunProgress};
 use super::historical::{HistoricalModel, HistoricalResponse};
 use super::resource::listing::Resources;
 use super::resource::permissions::Permissions;
-use super::dry_run::{DryRunPage, DryRunProgress};
+use super::scheduler::{FetchScheduler, Freshness};
 use crate::text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -352,7 +352,9 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
         "callback" => &[Topic::Dashboard, Topic::Callbacks, Topic::Abandoned],
         "mailbox" => &[Topic::Mailboxes, Topic::Messages],
         "target" | "canary" => &[Topic::Targets],
-        "interaction" => &[Topic::Dashboard, Topic::Conversations, Topic::MessageProblems, Topic::Transcript, Topic::CustomerDetails],
+        "interaction" => {
+            &[Topic::Dashboard, Topic::Conversations, Topic::MessageProblems, Topic::Transcript, Topic::CustomerDetails]
+        }
         "trunk" => &[Topic::Dashboard, Topic::Trunks],
         "customer" => &[Topic::Customers, Topic::CustomerDetails, Topic::Versions, Topic::Funnel, Topic::Members],
         "record" => &[Topic::CustomerRecords],

@@ -3,8 +3,8 @@
 use strowger_api::ops;
 
 use super::app::App;
-use super::scheduler::{FetchRequest, Freshness, TopicSubscription};
 use super::model::Topic;
+use super::scheduler::{FetchRequest, Freshness, TopicSubscription};
 use super::target::TargetKind;
 use super::view::{Pane, View};
 use super::{paths, views};
@@ -31,7 +31,9 @@ impl App {
         let background = BACKGROUND_TOPICS.map(|topic| (topic, Freshness::Slow));
         let mut subscriptions: Vec<TopicSubscription> = Vec::new();
         let dashboard = std::iter::once((Topic::Dashboard, Freshness::Live));
-        for (topic, freshness) in dashboard.chain(visible).chain(background).chain([(Topic::Permissions, Freshness::VerySlow)]) {
+        for (topic, freshness) in
+            dashboard.chain(visible).chain(background).chain([(Topic::Permissions, Freshness::VerySlow)])
+        {
             let is_new = subscriptions.iter().all(|subscription| subscription.request.topic != topic);
             if let Some(path) = self.path(topic).filter(|_| is_new) {
                 let request = FetchRequest { topic, path };
@@ -51,9 +53,14 @@ impl App {
             (Some(TargetKind::Channel), _) => &[Topic::Conversations],
             (None, View::Conversations) => &[Topic::MessageProblems],
             (Some(TargetKind::Mailbox), _) => &[Topic::Messages],
-            (Some(TargetKind::Customer), _) => {
-                &[Topic::CustomerDetails, Topic::CustomerCases, Topic::CustomerRecords, Topic::Versions, Topic::Campaigns, Topic::CaseKinds]
-            }
+            (Some(TargetKind::Customer), _) => &[
+                Topic::CustomerDetails,
+                Topic::CustomerCases,
+                Topic::CustomerRecords,
+                Topic::Versions,
+                Topic::Campaigns,
+                Topic::CaseKinds,
+            ],
             (Some(TargetKind::Cdr), _) => &[Topic::Cdr, Topic::Calls],
             (Some(TargetKind::Review), _) => &[Topic::Review],
             (Some(TargetKind::OutcomeCalls), _) => &[Topic::OutcomeCalls, Topic::Agents],

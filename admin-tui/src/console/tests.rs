@@ -1,13 +1,13 @@
 //! Console tests against a rendered screen. This module covers rendering; [`input`] covers keys and clicks.
 
-mod input;
 mod bulk;
 mod conversations;
-mod monitoring;
-mod transfers;
-mod historical;
-mod resources;
 mod crm;
+mod historical;
+mod input;
+mod monitoring;
+mod resources;
+mod transfers;
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_api::{Agent, Dashboard, Call, Event, Trunk};
+use strowger_api::{Agent, Call, Dashboard, Event, Trunk};
 
 use super::app::{App, Effect, Msg};
 use super::draw::{self, Theme};
@@ -504,7 +504,8 @@ fn large_screen_is_filled_with_agents_and_callers() {
 #[test]
 fn header_reports_quorum_loss() {
     let mut console = TestConsole::new();
-    let dashboard = Dashboard { alarms: from_json(json!([alarm("SW0605", "", "node_1 reaches no majority")])), ..dashboard(0) };
+    let dashboard =
+        Dashboard { alarms: from_json(json!([alarm("SW0605", "", "node_1 reaches no majority")])), ..dashboard(0) };
     console.respond(TopicResponse::Dashboard(Box::new(dashboard)));
     for (size, text) in [(SIZES[0], "NO NEW CALLS: quorum lost"), (SIZES[2], "NO NEW CALLS")] {
         let screen = console.screen(size);

@@ -57,11 +57,13 @@ pub fn width() -> Option<usize> {
 
 /// Fits a table whose first row holds the headings, and names the columns that it hides.
 pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usize) -> String {
-    let compact = COMPACT
-        .iter()
-        .find(|compact| compact.columns.first() == fields.first() && compact.columns.iter().all(|field| fields.contains(field)));
+    let compact = COMPACT.iter().find(|compact| {
+        compact.columns.first() == fields.first() && compact.columns.iter().all(|field| fields.contains(field))
+    });
     let is_detail = |column: &usize| {
-        compact.is_some_and(|compact| compact.details.contains(&fields[*column]) || compact.columns.contains(&fields[*column]))
+        compact.is_some_and(|compact| {
+            compact.details.contains(&fields[*column]) || compact.columns.contains(&fields[*column])
+        })
     };
     let (mut rows, mut notes) = (rows.to_vec(), Vec::new());
     let (mut shown, mut hidden) = select_columns(fields, &rows, compact, space);
@@ -115,10 +117,12 @@ fn select_columns(
     compact: Option<&Compact>,
     space: usize,
 ) -> (Vec<(usize, usize)>, Vec<usize>) {
-    let priority =
-        |field: &str| compact.and_then(|compact| compact.columns.iter().chain(compact.details).position(|name| *name == field));
+    let priority = |field: &str| {
+        compact.and_then(|compact| compact.columns.iter().chain(compact.details).position(|name| *name == field))
+    };
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
-    let content_widths: Vec<usize> = (0..fields.len()).map(|column| cells(column).map(text::width).max().unwrap_or(0)).collect();
+    let content_widths: Vec<usize> =
+        (0..fields.len()).map(|column| cells(column).map(text::width).max().unwrap_or(0)).collect();
     let mut order: Vec<(u8, usize, usize)> = fields
         .iter()
         .enumerate()
@@ -140,10 +144,16 @@ fn select_columns(
     order.sort_unstable();
     let (mut shown, mut hidden, mut remaining) = (Vec::new(), Vec::new(), space + 2);
     for (rank, _, column) in order {
-        let longest_token = cells(column).flat_map(|cell| cell.split(' ')).filter(|longest_token| longest_token.is_ascii()).map(str::len).max();
+        let longest_token = cells(column)
+            .flat_map(|cell| cell.split(' '))
+            .filter(|longest_token| longest_token.is_ascii())
+            .map(str::len)
+            .max();
         let min = content_widths[column].min(longest_token.unwrap_or(0).max(WRAP_MIN));
         let is_wrapped = || shown.iter().any(|&(column, width): &(usize, usize)| width < content_widths[column]);
-        let is_crowded = rank == 4 && is_wrapped() && content_widths.iter().map(|content_width| content_width + 2).sum::<usize>() > space + 2;
+        let is_crowded = rank == 4
+            && is_wrapped()
+            && content_widths.iter().map(|content_width| content_width + 2).sum::<usize>() > space + 2;
         if rank == 0 || min + 2 <= remaining && !is_crowded {
             remaining = remaining.saturating_sub(min + 2);
             shown.push((column, min));

@@ -23,7 +23,8 @@ impl MockNode {
     fn start(responses: &[(&'static str, u16, &'static str)]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port on loopback");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        let responses: Responses = responses.iter().map(|(request, status, body)| (*request, (*status, *body))).collect();
+        let responses: Responses =
+            responses.iter().map(|(request, status, body)| (*request, (*status, *body))).collect();
         let requests = Arc::new(Mutex::new(Vec::new()));
         let request_log = Arc::clone(&requests);
         std::thread::spawn(move || {

@@ -226,7 +226,9 @@ impl HeartbeatTracker {
     pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
-        peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.received_at) >= limits::PROBE_AFTER * state.factor)
+        peer.is_some_and(|peer| {
+            peer.may_report(now) && now.since(peer.received_at) >= limits::PROBE_AFTER * state.factor
+        })
     }
 
     /// Whether a probe of the host of `node` is due; if so, counts it as sent.
@@ -257,8 +259,10 @@ impl HeartbeatTracker {
         let (state, then) = (self.state.lock(), now.plus(limits::PREWARM_LEAD));
         let will_time_out = |peer: &Peer| {
             // The first probe may not have been answered yet.
-            let host_times_out = then.since(peer.host_seen_at) >= limits::HOST_TIMEOUT * state.factor && peer.probes > 1;
-            peer.may_report(now) && (host_times_out || then.since(peer.received_at) >= limits::HANG_TIMEOUT * state.factor)
+            let host_times_out =
+                then.since(peer.host_seen_at) >= limits::HOST_TIMEOUT * state.factor && peer.probes > 1;
+            peer.may_report(now)
+                && (host_times_out || then.since(peer.received_at) >= limits::HANG_TIMEOUT * state.factor)
         };
         state.peers.get(&node).is_some_and(will_time_out)
     }

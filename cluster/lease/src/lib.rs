@@ -15,8 +15,8 @@
 
 mod boot_time;
 mod clock;
-pub mod limits;
 mod heartbeat;
+pub mod limits;
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -114,7 +114,7 @@ impl Identity {
 mod tests {
     use super::CaStep::{Activate, Cancel, Retire, Rollback};
     use super::*;
-    use crate::identity::{self, NO_EXPIRY, Keyring, SanFormat};
+    use crate::identity::{self, Keyring, NO_EXPIRY, SanFormat};
     use crate::transport::tls;
 
     const DAY_MS: u64 = 86_400_000;

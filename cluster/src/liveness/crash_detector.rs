@@ -386,7 +386,9 @@ impl Watcher {
         };
         let dial = connect(address, &self.member);
         match tokio::time::timeout(limits::DIAL_TIMEOUT, dial).await {
-            Ok(Ok(connection)) if self.is_expected_peer(node, &connection) => DialResult::Connected(address, connection),
+            Ok(Ok(connection)) if self.is_expected_peer(node, &connection) => {
+                DialResult::Connected(address, connection)
+            }
             Ok(Ok(_)) => DialResult::Rejected,
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => DialResult::Rejected,
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => DialResult::Refused(address),
@@ -401,7 +403,12 @@ impl Watcher {
     }
 
     /// Stays connected to one incarnation of `node` until it crashes or becomes unreachable.
-    async fn monitor(&self, node: NodeNumber, address: SocketAddr, mut connection: WatchConnection) -> Option<Unconfirmed> {
+    async fn monitor(
+        &self,
+        node: NodeNumber,
+        address: SocketAddr,
+        mut connection: WatchConnection,
+    ) -> Option<Unconfirmed> {
         let incarnation = connection.endpoints.peer.incarnation;
         loop {
             connection.hold(&self.member).await;

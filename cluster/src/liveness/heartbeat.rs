@@ -24,7 +24,7 @@ use tokio::time::MissedTickBehavior;
 use super::crash_detector::{Greeting, WatchIdentity, Watcher};
 use super::heartbeat_socket::HeartbeatSocket;
 use crate::transport::resolve;
-use crate::{ticker, limits};
+use crate::{limits, ticker};
 
 /// Five big-endian 64-bit words.
 const BODY_LEN: usize = 40;

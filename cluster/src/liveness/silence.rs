@@ -93,7 +93,8 @@ pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
         if term.is_some() {
             // The reports hold only against this leader's own grants. If the term has changed, another leader may have
             // granted a lease.
-            if is_reported(&core, node).await && core.leader_term() == term && core.peers.mark_reported(node, polled_at) {
+            if is_reported(&core, node).await && core.leader_term() == term && core.peers.mark_reported(node, polled_at)
+            {
                 return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
             }
         } else if core.leader() == Some(node) {

@@ -238,7 +238,8 @@ impl Inspector<'_> {
                 Ok(entry) => {
                     let id = entry.log_id();
                     if id.index != index {
-                        this.report.add_finding(location.clone(), format!("index mismatch: contains entry {}", id.index));
+                        this.report
+                            .add_finding(location.clone(), format!("index mismatch: contains entry {}", id.index));
                     }
                     if last.is_some_and(|last| last.leader_id > id.leader_id) {
                         this.report.add_finding(location, "term is lower than that of the previous entry");

@@ -4,11 +4,11 @@
 //! interpret rows: the caller passes the state machine and reads its state.
 
 mod bootstrap;
+mod inspect;
 mod raw;
 mod replay;
-mod inspect;
 
 pub use bootstrap::{BootstrapSource, Recovery, bootstrap_from, preview_recovery, recover};
+pub use inspect::{Finding, StoreInspection, TableSize, inspect_store};
 pub use raw::{RawStore, split_key};
 pub use replay::{AsOf, Replay};
-pub use inspect::{Finding, StoreInspection, TableSize, inspect_store};

@@ -4,9 +4,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::ticker;
 use crate::core::Core;
 use crate::limits;
+use crate::ticker;
 
 /// Tracks the log's size, with a mark every few megabytes.
 #[derive(Debug, Default)]

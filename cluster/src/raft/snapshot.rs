@@ -76,7 +76,12 @@ impl PinnedView {
 type MetaResult = Result<SnapshotMeta, StoreError>;
 
 /// Holds a RocksDB snapshot on its stack and serves chunk requests.
-fn serve_view(store: &Store, group: GroupId, reply_tx: oneshot::Sender<MetaResult>, mut inbox: mpsc::Receiver<ChunkRequest>) {
+fn serve_view(
+    store: &Store,
+    group: GroupId,
+    reply_tx: oneshot::Sender<MetaResult>,
+    mut inbox: mpsc::Receiver<ChunkRequest>,
+) {
     let view = store.db().snapshot();
     let key = keys::internal_row(group, super::machine::APPLIED);
     let read_meta = || -> MetaResult {

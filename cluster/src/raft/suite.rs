@@ -58,8 +58,8 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
         let group = GroupId::FIRST;
         let log = LogStore::open(store.clone(), group, Arc::default()).map_err(|error| failed(&error))?;
         let outputs = ApplyOutputs::default();
-        let applier =
-            Applier::start(store, group, Box::new(NoopMachine), dir.path(), outputs, &[]).map_err(|error| failed(&error))?;
+        let applier = Applier::start(store, group, Box::new(NoopMachine), dir.path(), outputs, &[])
+            .map_err(|error| failed(&error))?;
         Ok((dir, log, applier))
     }
 }

@@ -98,7 +98,10 @@ mod tests {
         }
         drop(store);
         let mut files = std::fs::read_dir(dir.path()).expect("readable directory").flatten();
-        let path = files.find(|file| file.path().extension().is_some_and(|extension| extension == "log")).expect("a log").path();
+        let path = files
+            .find(|file| file.path().extension().is_some_and(|extension| extension == "log"))
+            .expect("a log")
+            .path();
         let mut log = std::fs::read(&path).expect("readable");
         let middle_of_last = log.len() - size / 2;
         damage(&mut log, middle_of_last);

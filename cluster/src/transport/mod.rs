@@ -8,11 +8,11 @@
 //! that has not been removed, and that its build is compatible.
 
 pub mod handshake;
+pub mod rejection_log;
 mod reload;
 mod rotation;
 mod socket;
 pub mod tls;
-pub mod rejection_log;
 pub mod wire;
 
 use std::collections::{BTreeMap, HashMap};
@@ -347,7 +347,8 @@ impl Transport {
         deadline: Duration,
     ) -> Result<A, CallError> {
         let response = self.request(node, kind, &crate::store::encode(request), deadline).await?;
-        strowger_port::encoding::decode(&response).map_err(|error| CallError::Refused { node, reason: error.to_string() })
+        strowger_port::encoding::decode(&response)
+            .map_err(|error| CallError::Refused { node, reason: error.to_string() })
     }
 
     /// Sends a notification as a datagram, if there is a connection to `node`. It may be lost.

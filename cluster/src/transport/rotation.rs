@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::PrivatePkcs8KeyDer;
 
-use crate::identity::{Ca, NO_EXPIRY, Identity, SanFormat, fingerprint};
+use crate::identity::{Ca, Identity, NO_EXPIRY, SanFormat, fingerprint};
 
 const KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 

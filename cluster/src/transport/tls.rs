@@ -11,8 +11,8 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-use super::rotation::{RotatingCertificate, ServerCertificates};
 use super::rejection_log::RejectionLog;
+use super::rotation::{RotatingCertificate, ServerCertificates};
 use crate::identity::{ClusterId, Identity, fingerprint, subject_of};
 use crate::limits;
 

@@ -161,7 +161,9 @@ static RECEIVED: std::sync::Mutex<Vec<(u64, Vec<u8>)>> = std::sync::Mutex::new(V
 fn peer_rpcs_and_messages_are_delivered_or_time_out() {
     let nodes = cluster_of(2, |_| {});
     let (cluster, peer) = (nodes[0].cluster(), nodes[1].cluster());
-    let call = |body: &[u8], priority, ms| block_on(cluster.call(peer.node(), priority, body.to_vec(), Duration::from_millis(ms)));
+    let call = |body: &[u8], priority, ms| {
+        block_on(cluster.call(peer.node(), priority, body.to_vec(), Duration::from_millis(ms)))
+    };
     assert!(matches!(call(b"early", RequestPriority::Control, 2_000), Err(CallError::Refused { .. })));
     peer.set_handler(Arc::new(Echo));
     assert_eq!(call(b"hi", RequestPriority::Control, 2_000), Ok(b"1:hi".to_vec()));

@@ -50,7 +50,9 @@ fn corrupt_row_fences_only_its_node() {
     assert!(!corrupt_node.lease_valid());
     let other = nodes[(corrupt + 1) % 3].cluster();
     write(other, "goes-on");
-    wait("the peer reports the cause", || other.unavailable_nodes().get(&corrupt_node.node()) == corrupt_node.unavailable().as_ref());
+    wait("the peer reports the cause", || {
+        other.unavailable_nodes().get(&corrupt_node.node()) == corrupt_node.unavailable().as_ref()
+    });
     nodes[corrupt].close();
     let reopened = nodes[corrupt].try_open(|_| {}, common::Counter::default());
     assert!(matches!(reopened, Err(OpenError::StillFenced(reason)) if reason.starts_with("SW0401")));

@@ -1,15 +1,15 @@
 //! Integration tests of replication: small Raft clusters on loopback.
 
 mod admission;
-mod consensus;
 mod amnesia;
-mod ca_rotation;
-mod election;
 mod buffered_writes;
+mod ca_rotation;
+mod consensus;
+mod corruption;
+mod election;
 mod level;
 mod messages;
 mod recover;
 mod repair;
-mod corruption;
 mod snapshot;
 mod wipe;

@@ -35,7 +35,9 @@ fn interrupted_repair_resumes() {
     nodes[0].close();
     flip_bit(nodes[0].dir.path(), "crm", b"row-20");
     nodes[0].open(|_| {});
-    wait("the scrub fences the node", || scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some());
+    wait("the scrub fences the node", || {
+        scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some()
+    });
     nodes[0].close();
 
     let reports = RefCell::new(Vec::new());

@@ -76,7 +76,10 @@ fn interrupted_installation_resumes_at_next_start() {
     let status = process.wait().expect("wait");
     assert!(!status.success(), "the child aborted at the crash point");
     nodes[lagging].open(small_log);
-    assert!(rows(nodes[lagging].cluster()).contains_key("gone-later"), "the rows were complete before the node was open");
+    assert!(
+        rows(nodes[lagging].cluster()).contains_key("gone-later"),
+        "the rows were complete before the node was open"
+    );
     let other = (lagging + 1) % 3;
     wait("the node has the same rows", || rows(nodes[lagging].cluster()) == rows(nodes[other].cluster()));
     write(nodes[lagging].cluster(), "goes-on");

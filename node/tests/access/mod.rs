@@ -442,7 +442,9 @@ async fn only_admins_trigger_auto_answer_on_other_phones() {
         assert_eq!(requests_auto_answer(LegRole::Supervisor(extension.into())), expected, "{extension}");
     }
     // Agent a1's configured extension is 1001. Any other phone may belong to a different user.
-    for (token, extension, expected) in [(&supervisor, "1002", false), (&supervisor, "1001", true), (&bench.token, "1002", true)] {
+    for (token, extension, expected) in
+        [(&supervisor, "1002", false), (&supervisor, "1001", true), (&bench.token, "1002", true)]
+    {
         let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1", "extension": extension});
         let response = bench.status(token, "POST", "/v1/commands", &sign_in).await;
         assert_eq!(response.0, 200, "{response:?}");

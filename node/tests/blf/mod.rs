@@ -185,8 +185,10 @@ impl Watcher {
     /// Receives the next message, answering a NOTIFY with 200.
     async fn receive(&self) -> Message {
         let mut buffer = vec![0; 65_535];
-        let (length, from) =
-            timeout(DEADLINE, self.socket.recv_from(&mut buffer)).await.expect("message before the timeout").expect("received");
+        let (length, from) = timeout(DEADLINE, self.socket.recv_from(&mut buffer))
+            .await
+            .expect("message before the timeout")
+            .expect("received");
         let message = parse(&buffer[..length]).expect("well-formed");
         if let Message::Request(request) = &message {
             assert_eq!(request.method, Method::Notify);

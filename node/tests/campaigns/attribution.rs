@@ -108,7 +108,8 @@ async fn outbound_report_is_scoped_and_matches_statement() {
     ] {
         scope["role"] = json!("supervisor");
         let token = bench.token(scope.clone()).await;
-        let (status, _, html) = bench.request_as(Some(&token), "GET", "/v1/reports/html?period=2d&language=en", None).await;
+        let (status, _, html) =
+            bench.request_as(Some(&token), "GET", "/v1/reports/html?period=2d&language=en", None).await;
         assert_eq!(status, 200, "{html}");
         for part in
             ["<dt>Dials</dt><dd>1<", "<dt>Conversions</dt><dd>1<", "Contact rate by hour", "autumn", "heat-pump-check"]

@@ -145,7 +145,8 @@ impl Run {
         if tokens[0] == "forward" {
             let change = ForwardChange { when: ForwardWhen::Always, to: tokens.get(2).map(ToString::to_string) };
             let request = ForwardRequest { changes: vec![change], ..ForwardRequest::default() };
-            return (self.world.act(Action::Forward { extension: tokens[1].into(), request }) == Reply::Done).then_some(());
+            return (self.world.act(Action::Forward { extension: tokens[1].into(), request }) == Reply::Done)
+                .then_some(());
         }
         let editor = Editor {
             queues: self.is_scoped().then(|| ["main".into()].into()),
@@ -204,7 +205,9 @@ impl Run {
         let scoped_agents = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));
         let has_agent_at = |number: &str| scoped_agents().any(|agent| agent.extension == Some(number.into()));
         let has_queue_mailbox = site.mailboxes.all.values().any(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
-        if (has_agent_at("1011") || has_queue_mailbox) && self.world.state(|state| state.voicemail_counts(&mailbox).new > 0) {
+        if (has_agent_at("1011") || has_queue_mailbox)
+            && self.world.state(|state| state.voicemail_counts(&mailbox).new > 0)
+        {
             Some("private voicemail")
         } else if self.is_scoped()
             && (has_agent_at("1003") || has_agent_at("1011") || scoped_agents().any(|agent| agent.queues.len() > 1))

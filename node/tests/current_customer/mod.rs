@@ -77,7 +77,8 @@ async fn agent_can_set_only_key_fields() {
     ] {
         assert_eq!(text_at(&view, pointer), expected, "{pointer}: {view}");
     }
-    let set_field = |field: &str, value: &str| json!({"type": "key_field", "call": call, "field": field, "value": value});
+    let set_field =
+        |field: &str, value: &str| json!({"type": "key_field", "call": call, "field": field, "value": value});
     for (token, command, expected) in [
         (&other_agent, set_field("region", "north"), 403),
         (&agent, set_field("remark", "rich"), 400),

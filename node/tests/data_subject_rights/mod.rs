@@ -45,7 +45,8 @@ async fn customer_data_is_exported_then_erased() {
     let recording = bench.record_call_with(Some(("C1", "Ann Quill"))).await;
     let supervisor = json!({"role": "supervisor", "name": "sue"});
     let supervisor = bench.token(supervisor).await;
-    let agent = bench.context.state.read().agents.values().find(|row| row.signed_in).expect("a signed-in agent").id.to_string();
+    let agent =
+        bench.context.state.read().agents.values().find(|row| row.signed_in).expect("a signed-in agent").id.to_string();
     let help = json!({"id": "h", "type": "help", "agent": agent, "text": "Ann Quill is shouting"});
     let (status, _, text) = bench.request("POST", "/v1/commands", Some(&help)).await;
     assert_eq!(status, 200, "{text}");

@@ -61,7 +61,8 @@ async fn participants_are_masked_and_exported_separately() {
         [("ben@b.example", "in confidence", "your debts"), ("anna@a.example", "your debts", "in confidence")]
     {
         request_ok(&bench, "PUT", "/v1/customers/C1", json!({"name": "Berg", "fields": {"email": address}})).await;
-        let data = String::from_utf8(read_entry(&mut bench.export_data(&bench.token).await, "data.json")).expect("text");
+        let data =
+            String::from_utf8(read_entry(&mut bench.export_data(&bench.token).await, "data.json")).expect("text");
         assert!(data.contains(own) && !data.contains(foreign), "{data}");
     }
     bench.context.stop.cancel();

@@ -4,7 +4,7 @@ use serde_json::json;
 use strowger_model::call::LegRole;
 use strowger_model::ids::CallId;
 
-use super::{send_command, get_as};
+use super::{get_as, send_command};
 use crate::access::answered;
 use crate::{Bench, SITE, bench, text_at, upload};
 

@@ -6,7 +6,7 @@ use strowger_model::ids::CallId;
 
 use super::super::access::{STATIC_AGENT, answered};
 use super::super::{Bench, SITE, bench, text_at, upload};
-use super::{ended, send_command, get_as};
+use super::{ended, get_as, send_command};
 
 const EXTRA_CONFIG: &str = r#"[[client]]
 name = "acme"
@@ -29,7 +29,8 @@ queues = ["billing"]
 /// Agent c1 on a call for the client acme, with the tokens of c1 and jw.
 async fn on_call() -> (Bench, CallId, String, String) {
     let bench = bench().await;
-    let site = format!("{SITE}{STATIC_AGENT}{EXTRA_CONFIG}").replace("name = \"main\"\n", "name = \"main\"\nclient = \"acme\"\n");
+    let site = format!("{SITE}{STATIC_AGENT}{EXTRA_CONFIG}")
+        .replace("name = \"main\"\n", "name = \"main\"\nclient = \"acme\"\n");
     let (status, _, text) = bench.request("POST", "/v1/site", Some(&upload(&site, &[], false))).await;
     assert_eq!(status, 200, "{text}");
     let agent_token = bench.token(json!({"role": "agent", "agent": "c1"})).await;

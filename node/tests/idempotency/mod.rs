@@ -14,7 +14,8 @@ const DEVICE: &str = "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.
 /// Commands of the kind `failing` are not applied, as if the node had crashed before them.
 async fn start(failing: &'static str) -> Bench {
     let bench = bench_with(Some(Arc::new(move |step: &Step| assert_ne!(step.kind, failing)))).await;
-    let (status, _, text) = bench.request("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
+    let (status, _, text) =
+        bench.request("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
     assert_eq!(status, 200, "{text}");
     bench
 }

@@ -42,7 +42,9 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
                 errors.push(format!("{table:?} has no row that expires: extend plant.txt"));
             }
             let mismatch = rows.iter().find(|row| current.get(table, row.key).is_some() != is_retained);
-            errors.extend(mismatch.map(|row| format!("{}: {row}", if is_retained { "deleted early" } else { "not expired" })));
+            errors.extend(
+                mismatch.map(|row| format!("{}: {row}", if is_retained { "deleted early" } else { "not expired" })),
+            );
         }
     }
     errors.extend(orphans(&planted, &current));

@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 
 use super::requests::Request;
 use super::{PEOPLE, SUBJECT, THIRD_PARTY, assert_none, data_file, expand};
-use crate::privacy::{propose_arrival, propose};
+use crate::privacy::{propose, propose_arrival};
 use crate::{Bench, bench, upload};
 
 /// A person's names and IDs.

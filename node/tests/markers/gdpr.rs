@@ -177,8 +177,8 @@ async fn start_erasure(fixture: &Fixture) {
 
 /// The tables for which a receipt differs from the rows that changed.
 fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
-    let counted =
-        tables::all().filter(|declaration| matches!(declaration.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
+    let counted = tables::all()
+        .filter(|declaration| matches!(declaration.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
     let mismatches = counted.filter_map(|declared| {
         let (table, mut changed) = (declared.table(), [0, 0]);
         for row in before.difference(after, table) {
@@ -195,8 +195,9 @@ fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String
         // The erasure also redacts the events and audit entries that it causes.
         let added = after.rows(table).filter(|row| before.get(table, row.key).is_none()).count() as u64;
         let is_match = reported[0] == changed[0] && (changed[1]..=changed[1] + added).contains(&reported[1]);
-        (!is_match)
-            .then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {reported:?}"))
+        (!is_match).then(|| {
+            format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {reported:?}")
+        })
     });
     mismatches.collect()
 }

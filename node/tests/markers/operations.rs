@@ -209,7 +209,8 @@ impl Principal {
     fn is_granted(&self, fixture: &Fixture, template: &Template) -> bool {
         let principal = fixture.bench.context.authenticate(&self.token).expect("a valid token");
         let needs_unmasked = template.operation.path == ops::sql_query::OPERATION.path;
-        template.operation.permits(principal.role, &principal.scope) && (!needs_unmasked || principal.mask.shows_numbers())
+        template.operation.permits(principal.role, &principal.scope)
+            && (!needs_unmasked || principal.mask.shows_numbers())
     }
 
     /// Describes a change outside this principal's scope, if any.
@@ -286,7 +287,8 @@ pub(super) fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
     let values = Values::new(|name| fixture.variables[person].get(name));
     let operations = permissions::all().chain(ops::all().filter(|operation| operation.access == Access::Public));
     let mut templates: Vec<_> = operations.flat_map(|operation| values.templates(operation)).collect();
-    templates.sort_by_key(|template| (template.operation.method != "GET", template.setting("$order").as_i64().unwrap_or(0)));
+    templates
+        .sort_by_key(|template| (template.operation.method != "GET", template.setting("$order").as_i64().unwrap_or(0)));
     templates
 }
 
@@ -317,7 +319,8 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
         let mut requests = foreign.requests();
         if principals[0].is_outsider {
             let is_allowed = |input: &str| {
-                principals[0].access["client"].is_null() && items(in_scope.setting("$handover")).any(|value| value == input)
+                principals[0].access["client"].is_null()
+                    && items(in_scope.setting("$handover")).any(|value| value == input)
             };
             let reads = in_scope.requests().into_iter().filter(|request| request.method == "GET");
             for request in in_scope.mixed_with(foreign, is_allowed).into_iter().chain(reads) {

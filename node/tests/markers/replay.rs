@@ -58,8 +58,9 @@ async fn live_snapshot(fixture: &Fixture) -> (String, BTreeSet<String>) {
         }
         let agents = agents.iter().filter(|agent| agent.state != "signed_out");
         let calls = calls.iter().filter(|call| matches!(call.state.as_str(), "queued" | "offered"));
-        let chats =
-            chats.iter().filter(|conversation| conversation.channel == "chat" && matches!(conversation.state.as_str(), "waiting" | "offered"));
+        let chats = chats.iter().filter(|conversation| {
+            conversation.channel == "chat" && matches!(conversation.state.as_str(), "waiting" | "offered")
+        });
         let rows = agents
             .map(|agent| format!("{} {} {:?}", agent.id, agent.state, agent.call.as_deref()))
             .chain(calls.map(|call| format!("{} {:?}", call.id, call.queue)))

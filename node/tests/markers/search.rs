@@ -215,7 +215,11 @@ fn assert_subjects(stored: &Snapshot, seed: u64) {
                 }
                 let belongs_to_person = declared.belongs_to(&scanner, &scanner.context(&rows, &key), &value)
                     || scanner.action_for(&rows, table, &key, &value) != ErasureAction::Keep;
-                assert!(!belongs_to_person, "seed {seed}: {person:?} misses {table:?} {}", String::from_utf8_lossy(&value));
+                assert!(
+                    !belongs_to_person,
+                    "seed {seed}: {person:?} misses {table:?} {}",
+                    String::from_utf8_lossy(&value)
+                );
                 skipped += 1;
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use strowger_kit::rows::{Replica, MemRows};
+use strowger_kit::rows::{MemRows, Replica};
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::number::E164;

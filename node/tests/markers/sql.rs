@@ -98,9 +98,11 @@ async fn saved_reports_obey_scope_and_masking() {
         assert_eq!(masked.lines().find(|line| line.contains(secret)), None);
     }
     let supervisor = |name: &str, key: &str, value: Value| json!({"role": "supervisor", "name": name, key: value});
-    for access in
-        [supervisor("a", "client", json!("acme")), supervisor("b", "queues", json!([acme_queue])), team_lead(&fixture, 2)]
-    {
+    for access in [
+        supervisor("a", "client", json!("acme")),
+        supervisor("b", "queues", json!([acme_queue])),
+        team_lead(&fixture, 2),
+    ] {
         let visible = dump(&fixture, access).await;
         assert!(visible.contains(&acme_queue));
         for marker in fixture.first_client_markers() {
@@ -109,9 +111,11 @@ async fn saved_reports_obey_scope_and_masking() {
     }
 
     let mut tokens = Vec::new();
-    for access in
-        [supervisor("c", "client", json!("zeta")), supervisor("d", "queues", json!([zeta_queue])), team_lead(&fixture, 0)]
-    {
+    for access in [
+        supervisor("c", "client", json!("zeta")),
+        supervisor("d", "queues", json!([zeta_queue])),
+        team_lead(&fixture, 0),
+    ] {
         let token = fixture.bench.token(access).await;
         assert!(assert_same_rows(&fixture, &token).await >= 5);
         tokens.push(token);
@@ -119,7 +123,9 @@ async fn saved_reports_obey_scope_and_masking() {
     let agent = fixture.variables[0].get("agent");
     let without = fixture.site.replace(&agent, "zeta1-replacement");
     fixture.apply(&without).await;
-    fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{acme_queue}']\n")).await;
+    fixture
+        .apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{acme_queue}']\n"))
+        .await;
     tokens.push(fixture.bench.token(supervisor("e", "queues", json!([acme_queue]))).await);
     for token in &tokens {
         assert_same_rows(&fixture, token).await;

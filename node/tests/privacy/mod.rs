@@ -272,7 +272,9 @@ async fn agent_never_sees_a_withheld_number() {
     let mut redacted = 0;
     for step in [legs.map(answered), legs.map(ended)] {
         bench.observe(call, step.into()).await;
-        for operation in permissions::all().filter(|operation| operation.method == "GET" && operation.path != "/v1/events") {
+        for operation in
+            permissions::all().filter(|operation| operation.method == "GET" && operation.path != "/v1/events")
+        {
             let path = path_to(operation.path, [call; 2]);
             let (.., text) = bench.request_as(Some(&token), "GET", &path, None).await;
             assert!(!text.contains(HIDDEN[0]), "{path}: {text}");

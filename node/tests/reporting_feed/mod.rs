@@ -22,7 +22,8 @@ fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
         let mut select = db.prepare(&format!("SELECT * FROM \"{}\"", table.name)).expect("a table");
         let mut rows = select.query(()).expect("readable");
         while let Some(row) = rows.next().expect("readable") {
-            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len()).map(|column| row.get_unwrap(column)).collect();
+            let cells: Vec<rusqlite::types::Value> =
+                (0..=table.columns.len()).map(|column| row.get_unwrap(column)).collect();
             let mut occurrence = 0;
             while !all.insert((format!("{} {cells:?}", table.name), occurrence)) {
                 occurrence += 1;

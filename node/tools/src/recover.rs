@@ -50,8 +50,9 @@ pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
         others.map(|node| (node.id, node.incarnation)).collect()
     };
     let recovered = offline::recover(&config.data, |_| {
-        let down =
-            incarnations.into_iter().map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
+        let down = incarnations
+            .into_iter()
+            .map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
         down.collect()
     });
     let recovered = recovered.map_err(|error| failed(&error))?;

@@ -45,7 +45,10 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
             OperatorError::from_error(code::DATA_DIR, &error, "run `strowger explain` with this code")
                 .with_node_paths(&config.file, &config.data)
         })?;
-        println!("repaired node={} from={} entry={} rows={}", config.id, repaired.source, repaired.index, repaired.rows);
+        println!(
+            "repaired node={} from={} entry={} rows={}",
+            config.id, repaired.source, repaired.index, repaired.rows
+        );
         eprintln!("the old store was deleted; start the node, unless its service manager restarts it");
         Ok(())
     })

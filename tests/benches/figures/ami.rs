@@ -17,8 +17,9 @@ const CLIENTS: usize = 50;
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
     let calls = (350.0 * scale_factor()) as u32;
-    let cluster =
-        Cluster::start_with_env("queue_figures.toml", |_| vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]);
+    let cluster = Cluster::start_with_env("queue_figures.toml", |_| {
+        vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]
+    });
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
         .calls(calls * 2 * (EFFECT_ROUNDS as u32 + 1), 10)

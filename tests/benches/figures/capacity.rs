@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use rocksdb::{DB, DBCompressionType, Options};
 use strowger_tests::bench::{BenchMetric, maximum, record, scale_factor};
+use strowger_tests::binaries::run;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
-use strowger_tests::binaries::run;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::cpu_ms;
 

@@ -10,7 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{BenchMetric, Load, ratio, record, numeric_setting, withhold};
+use strowger_tests::bench::{BenchMetric, Load, numeric_setting, ratio, record, withhold};
 use strowger_tests::deb_package::DebPackage;
 
 use self::site::Centre;

@@ -19,7 +19,7 @@ use strowger_tests::poll::eventually;
 use strowger_tests::usage::resident_kib;
 
 use crate::compare::server::Server;
-use crate::compare::{EXTENSIONS, start_callees, callers, registrations};
+use crate::compare::{EXTENSIONS, callers, registrations, start_callees};
 use crate::{CALL_RATE, assert_successful, extension, write_users};
 
 const OPEN: usize = 1_000;

@@ -10,11 +10,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{baseline, numeric_setting};
 use strowger_tests::affinity::AffinityGuard;
+use strowger_tests::bench::{baseline, numeric_setting};
+use strowger_tests::binaries;
 use strowger_tests::call_load::timed::{self, Setup};
 use strowger_tests::call_load::{CallLoad, Options, Pair};
-use strowger_tests::binaries;
 use strowger_tests::sipp::{Running, Sipp};
 
 use self::server::{Server, Subject, Usage};

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, percentile, scale_factor, numeric_setting};
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, numeric_setting, percentile, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
@@ -107,7 +107,8 @@ pub fn site(queues: u32) -> String {
 /// Console commands for ten supervisors, each scoped to `queues_each` queues, or unscoped if that is 0.
 fn supervisors(cluster: &Cluster, queues_each: u32) -> Vec<Command> {
     let supervisor = |index: u32| {
-        let queues: Vec<String> = (1..=queues_each).map(|n| format!("--queue=q{:03}", index * queues_each + n)).collect();
+        let queues: Vec<String> =
+            (1..=queues_each).map(|n| format!("--queue=q{:03}", index * queues_each + n)).collect();
         let mut options = vec!["--role=supervisor"];
         options.extend(queues.iter().map(String::as_str));
         let mut command = cluster.client_as(&format!("s{queues_each}-{index}"), &options);
@@ -121,8 +122,9 @@ fn supervisors(cluster: &Cluster, queues_each: u32) -> Vec<Command> {
 fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) {
     const RUN_S: u32 = 3_600;
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
-    let start =
-        |sipp: Sipp| sipp.calls(rate * RUN_S, rate).max_concurrent(2_000).timeout(Duration::from_secs(RUN_S.into())).start();
+    let start = |sipp: Sipp| {
+        sipp.calls(rate * RUN_S, rate).max_concurrent(2_000).timeout(Duration::from_secs(RUN_S.into())).start()
+    };
     let agents = start(Sipp::new("answer", address("127.0.0.60:6060")).pause(TALK_TIME));
     let rows = (0..queues * 100).map(|n| format!("c{n:05};4{:03}", n % queues + 1));
     let callers =

@@ -8,16 +8,18 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, nth_phone_ip, service};
 use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::bench::{BenchMetric, Guarded, maximum, median, percentile, record, setting, numeric_setting, withhold};
+use strowger_tests::bench::{
+    BenchMetric, Guarded, maximum, median, numeric_setting, percentile, record, setting, withhold,
+};
 use strowger_tests::cluster::node_number;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip, phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::RtpPump;
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::usage;
 
 use crate::workload::{SRTP, check_target};
@@ -143,7 +145,8 @@ pub fn measure(text: &mut String) {
                 let Some(mut cluster) = NetnsCluster::start(site(mode, media).text(), &passwords()) else {
                     return;
                 };
-                let rounds = (0..numeric_setting("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
+                let rounds =
+                    (0..numeric_setting("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
                 let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
                 if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
                     check_target(&format!("audio gap p99, {mode_name} failover, {fault_name}, ms"), p99, 100.0);
@@ -164,7 +167,9 @@ pub fn measure(text: &mut String) {
 
 fn record_metrics(p99s: &[(Fault, Guarded)]) {
     record(BenchMetric::FailoverCalls, calls() as f64);
-    for (metric, fault) in [(BenchMetric::KillGapP99Ms, Fault::Killed), (BenchMetric::PowerLossGapP99Ms, Fault::PowerLoss)] {
+    for (metric, fault) in
+        [(BenchMetric::KillGapP99Ms, Fault::Killed), (BenchMetric::PowerLossGapP99Ms, Fault::PowerLoss)]
+    {
         let rows = p99s.iter().filter(|row| row.0 == fault).map(|row| row.1);
         let worst = rows.reduce(|worst, p99| worst.zip_with(p99, f64::max));
         record(metric, worst.unwrap_or(Guarded::Undefined));
@@ -266,7 +271,8 @@ fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, f
 }
 
 fn start_calls(server: SocketAddr, pump: &RtpPump) -> ConcurrentCalls {
-    let callers = ["1001", "1002", "1003"].map(|user| Phone::new(phone_ip(), user, &secret(user), 440).with_rtp_pump(pump));
+    let callers =
+        ["1001", "1002", "1003"].map(|user| Phone::new(phone_ip(), user, &secret(user), 440).with_rtp_pump(pump));
     let device = Phone::at((phone_ip(), DEVICE_PORT).into(), "all", "", 620).with_rtp_pump(pump);
     ConcurrentCalls::establish(server, callers.into(), device, 3_001, calls())
 }

@@ -8,13 +8,13 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::netns_cluster::site::{Site, FailoverMode};
-use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
 use strowger_tests::bench::{baseline, median, numeric_setting};
+use strowger_tests::binaries;
 use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::netns_cluster::site::{FailoverMode, Site};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
-use strowger_tests::binaries;
 
 use crate::compare::server::Server;
 use crate::gap::Fault;

@@ -15,6 +15,7 @@ mod gap;
 mod idle;
 mod import;
 mod jobs;
+mod leader_failover;
 mod leads;
 mod pacing;
 mod queue;
@@ -22,7 +23,6 @@ mod rehearse;
 mod runner;
 mod scale;
 mod sites;
-mod leader_failover;
 mod workload;
 
 use std::fmt::Write as _;
@@ -30,7 +30,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use strowger_tests::bench::{nested_build, setting, env_var};
+use strowger_tests::bench::{env_var, nested_build, setting};
 use strowger_tests::binaries::{repository, run};
 use strowger_tests::sipp::Counts;
 

@@ -8,12 +8,12 @@ use std::ops::Range;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{BenchMetric, maximum, median, percentile, record, numeric_setting};
-use strowger_tests::cluster::Cluster;
+use strowger_tests::bench::{BenchMetric, maximum, median, numeric_setting, percentile, record};
+use strowger_tests::binaries;
 use strowger_tests::call_load::timed::{self, Setup};
 use strowger_tests::call_load::{Pair, SIP};
+use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Login;
-use strowger_tests::binaries;
 
 use crate::CALL_RATE;
 use crate::compare::server::Server;

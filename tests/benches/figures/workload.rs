@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{MasterKey, Suite};
-use strowger_tests::bench::{Guarded, setting, numeric_setting};
+use strowger_tests::bench::{Guarded, numeric_setting, setting};
 use strowger_tests::call_load::{Encrypt, SIP};
 use strowger_tests::phone::Login;
 use strowger_tests::rtp::{Decrypt, Srtp};

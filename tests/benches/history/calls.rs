@@ -41,9 +41,9 @@ pub fn place_calls(calls: u32) -> Vec<f64> {
         let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
         sockets.contains(&format!(":{AGENT_PORT:04X} ")).then_some(())
     });
-    let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
-        .to(([127, 0, 0, 1], 5060).into(), "4001")
-        .rows((0..calls).map(|n| format!("{};0", people::number(crate::periods::LATEST, people::random_below(n, 100_000)))));
+    let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into()).to(([127, 0, 0, 1], 5060).into(), "4001").rows(
+        (0..calls).map(|n| format!("{};0", people::number(crate::periods::LATEST, people::random_below(n, 100_000)))),
+    );
     let running = callers.calls(calls, rate()).short_messages().timeout(timeout).start();
     while running.is_running() {
         std::thread::sleep(Duration::from_millis(50));

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::process::Process;
-use strowger_tests::binaries;
 use strowger_tests::single_node::timed;
 
 use crate::{SITE, calls};

@@ -50,7 +50,8 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let baseline = std::env::var_os("STROWGER_FROM_DIR").filter(|path| !path.is_empty());
-    let mut run = Run { sections: setting("ONLY", SECTIONS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
+    let mut run =
+        Run { sections: setting("ONLY", SECTIONS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
     for section in run.sections.split(',') {
         assert!(SECTIONS.contains(&section), "unknown section {section}: choose from {SECTIONS:?}");
     }

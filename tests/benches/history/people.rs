@@ -58,7 +58,9 @@ pub fn number(period: u8, caller: u64) -> String {
 /// A sentence with a skewed word distribution and a ticket number.
 pub fn sentence(seed: u64, length: u64) -> String {
     let vocabulary: Vec<&str> = WORDS.split(' ').collect();
-    let word = |index: u64| vocabulary[random_below((index, seed, 0), 1 + random_below((seed, index), vocabulary.len() as u64)) as usize];
+    let word = |index: u64| {
+        vocabulary[random_below((index, seed, 0), 1 + random_below((seed, index), vocabulary.len() as u64)) as usize]
+    };
     let words: Vec<&str> = (0..length).map(word).collect();
     format!("{}, ticket T{}.", words.join(" "), random_below(seed, 1_000_000))
 }

@@ -95,7 +95,8 @@ fn calls(log: &mut Log, batch: Range<u64>, cdrs: u64) {
     let mut abandons = Vec::new();
     log.commit(batch.clone().map(|n| {
         let subject = Subject::at(n, cdrs, CALLS_PER_SUBJECT, cdrs);
-        let from = subject.map_or_else(|| people::number(LATEST, random_below((n, "caller"), cdrs / 3)), Subject::number);
+        let from =
+            subject.map_or_else(|| people::number(LATEST, random_below((n, "caller"), cdrs / 3)), Subject::number);
         let is_planted = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
         let to = if is_planted { BILLING } else { NUMBERS[random_below((n, "queue"), 4) as usize] };
         abandons.push(is_planted || to != BILLING && random_below((n, "abandons"), 12) == 0);
@@ -194,8 +195,10 @@ fn handle_chat(row: &ConversationRow) -> [Command; 3] {
         content: MessageContent::text(sentence(row.id.0, 20)),
         dedup: None,
     };
-    let close =
-        ConversationAction::Close { outcome: Some(OUTCOMES[random_below(row.id, 3) as usize].to_owned()), note: String::new() };
+    let close = ConversationAction::Close {
+        outcome: Some(OUTCOMES[random_below(row.id, 3) as usize].to_owned()),
+        note: String::new(),
+    };
     [ConversationAction::Accept, reply, close]
         .map(|action| conversation(ConversationChange::Act { id: row.id, agent: Some(agent.clone()), action }))
 }

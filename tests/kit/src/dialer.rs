@@ -102,9 +102,10 @@ impl Simulation {
         };
         spec.dialer.abandon_max_percent = limit_percent;
         if let Some((mode, weight)) = second {
-            site.records
-                .campaigns
-                .insert("second".into(), CampaignSpec { dialling_mode: mode, weight: Some(weight), position: 1, ..spec.clone() });
+            site.records.campaigns.insert(
+                "second".into(),
+                CampaignSpec { dialling_mode: mode, weight: Some(weight), position: 1, ..spec.clone() },
+            );
         }
         site.records.campaigns.insert(campaign().1, spec);
         let campaigns = site.records.campaigns.keys().cloned().collect();
@@ -163,8 +164,8 @@ impl Simulation {
         for _ in 0..minutes {
             self.disturb();
             self.run(1);
-            for period in
-                read_compliance(&self.world.replica.rows, &campaign()).chunk_by(|compliance, next| compliance.period == next.period)
+            for period in read_compliance(&self.world.replica.rows, &campaign())
+                .chunk_by(|compliance, next| compliance.period == next.period)
             {
                 let answered: u64 = period.iter().map(|day| day.answered).sum();
                 let abandoned: u64 = period.iter().map(|day| day.abandoned).sum();

@@ -11,6 +11,8 @@
 //! | `cluster` | Raft nodes in one process or several, with a counter as their state (feature `cluster`) |
 //! | `audio` | test voices and phone codecs (feature `sound`) |
 
+#[cfg(feature = "sound")]
+pub mod audio;
 #[cfg(feature = "cluster")]
 pub mod cluster;
 pub mod dialer;
@@ -18,6 +20,4 @@ pub mod frozen;
 pub mod log_text;
 pub mod rows;
 pub mod site;
-#[cfg(feature = "sound")]
-pub mod audio;
 pub mod world;

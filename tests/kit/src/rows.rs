@@ -69,7 +69,8 @@ impl RowsRead for Overlay<'_> {
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = base.into_iter().collect();
         let from = (table, after.unwrap_or(prefix).to_vec());
         for ((row_table, key), value) in self.writes.range(from..) {
-            let in_range = *row_table == table && key.starts_with(prefix) && after.is_none_or(|after| key.as_slice() > after);
+            let in_range =
+                *row_table == table && key.starts_with(prefix) && after.is_none_or(|after| key.as_slice() > after);
             match value {
                 _ if !in_range => {}
                 Some(value) => drop(merged.insert(key.clone(), value.clone())),

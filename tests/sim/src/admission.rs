@@ -15,7 +15,7 @@ use strowger_model::number::E164;
 use strowger_model::time::TimeMs;
 
 use crate::customers;
-use crate::legs::{Leg, FromPbx, checkpoint};
+use crate::legs::{FromPbx, Leg, checkpoint};
 use crate::node::{NodeHandle, RejectedInvite};
 use crate::site;
 use crate::world::{Sim, World};

@@ -13,8 +13,8 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal};
 use strowger_state::State;
 use strowger_state::step::{BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 
-use crate::rng::Rng;
 use crate::disk::Writes;
+use crate::rng::Rng;
 use crate::world::{Event, Sim, World};
 
 /// Interval between fault draws and repair steps.
@@ -190,7 +190,8 @@ impl World {
     /// Fences a node that the hash comparison has found to be diverged.
     pub fn fence_diverged(&mut self, node: u64, index: u64) {
         if !self.apply_faults.is_corrupt(node) {
-            return self.record_violation("state-hash", format!("node {node} was wrongly reported as diverged at {index}"));
+            return self
+                .record_violation("state-hash", format!("node {node} was wrongly reported as diverged at {index}"));
         }
         self.count("single-node panics fenced");
         self.fence(node);

@@ -89,9 +89,8 @@ fn rejection(cdr: &CdrRow) -> Option<u16> {
 
 /// True for a call whose failure may be due to a carrier or a node.
 pub fn is_refundable(cdr: &CdrRow) -> bool {
-    rejection(cdr).is_some_and(|status| {
-        cdr.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603
-    })
+    rejection(cdr)
+        .is_some_and(|status| cdr.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603)
 }
 
 /// A call rejected by an outage does not count as an attempt, unless its task had already failed twice, as a bad number

@@ -16,9 +16,9 @@ use strowger_model::ids::{CallId, LegId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::{SharedState, State};
 
+use crate::connected_calls::ConnectedCalls;
 use crate::customers::audit;
 use crate::phones::{FarEnd, FarEndState, RING_TIMEOUT_MS};
-use crate::connected_calls::ConnectedCalls;
 use crate::world::{Event, World};
 
 /// Interval of the periodic checks, in ms.
@@ -156,7 +156,8 @@ impl World {
         let node = self.nodes.get(&leader)?;
         let process = node.process.as_ref().filter(|_| !node.frozen)?;
         let state = process.state.clone();
-        let is_valid_leader = self.is_leader(leader) && self.is_electable(leader) && !self.apply_faults.is_corrupt(leader);
+        let is_valid_leader =
+            self.is_leader(leader) && self.is_electable(leader) && !self.apply_faults.is_corrupt(leader);
         (is_valid_leader && node.disk.applied == self.raft.commit).then_some(state)
     }
 
@@ -206,7 +207,10 @@ impl World {
             .calls
             .values()
             .flat_map(|call| {
-                call.legs.iter().filter(move |leg| call.transfers.iter().any(|transfer| leg.id > transfer.leg)).map(|leg| leg.id)
+                call.legs
+                    .iter()
+                    .filter(move |leg| call.transfers.iter().any(|transfer| leg.id > transfer.leg))
+                    .map(|leg| leg.id)
             })
             .collect();
         self.check_phones(&live, &second_lines, &mut findings);
@@ -244,7 +248,8 @@ impl World {
         let running = self.nodes.get(&node).filter(|node| !node.frozen);
         let process = running.and_then(|node| node.process.as_ref());
         let leader = self.raft.leader.unwrap_or(0);
-        process.is_some_and(|process| process.incarnation == incarnation) && (node == leader || self.is_linked(node, leader))
+        process.is_some_and(|process| process.incarnation == incarnation)
+            && (node == leader || self.is_linked(node, leader))
     }
 
     fn check_call(&self, call: &CallRow, findings: &mut Findings) {
@@ -344,7 +349,8 @@ impl World {
             && state.callbacks.is_empty()
             && state.orphaned_legs.is_empty()
             && state.saved_positions.is_empty();
-        are_phones_idle && are_calls_done
+        are_phones_idle
+            && are_calls_done
             && self.all_caught_up()
             && self.is_work_done(&state)
             && self.are_channels_idle(&state)

@@ -131,7 +131,10 @@ impl World {
         let (real, date) = (self.plan.start_ms + self.now(), state.meta.now.0);
         let before = std::mem::replace(&mut self.clocks.date_ms, date);
         if !self.clocks.was_majority_wrong && (date > real + SLACK_MS || date + SLACK_MS < before) {
-            self.record_violation("cluster-time", format!("a minority moved the date from {before} to {date} at {real}"));
+            self.record_violation(
+                "cluster-time",
+                format!("a minority moved the date from {before} to {date} at {real}"),
+            );
         }
         // After a jump that looked like an outage, catching up takes as long as the apparent outage.
         if state.retention_now().0 > real + self.now() + SLACK_MS {

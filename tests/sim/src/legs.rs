@@ -13,7 +13,7 @@ use strowger_model::time::TimeMs;
 
 use crate::node::NodeHandle;
 use crate::phones::FromPhone;
-use crate::world::{LegTimer, Event, Sender, World};
+use crate::world::{Event, LegTimer, Sender, World};
 
 /// A message to a phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -409,8 +409,11 @@ impl World {
         }
         if is_recoverable && self.plan.loses_dialogs {
             self.report(node, incarnation, leg, LegEvent::DialogLost);
-            let delay =
-                if self.rng.chance_per_mille(500) { 2 * LEG_RECOVERY_MS } else { self.rng.log_uniform(100, LEG_RECOVERY_MS) };
+            let delay = if self.rng.chance_per_mille(500) {
+                2 * LEG_RECOVERY_MS
+            } else {
+                self.rng.log_uniform(100, LEG_RECOVERY_MS)
+            };
             self.start_timer(delay, (node, incarnation), leg, LegTimer::Recovered);
         }
         true
@@ -532,8 +535,8 @@ impl World {
             return;
         }
         // A CANCEL waits for the first response to its INVITE (RFC 3261 §9.1).
-        let is_premature =
-            matches!(message, FromPbx::Cancel(_)) && self.far_ends.get(&sender.far).is_some_and(|far| !far.has_invite());
+        let is_premature = matches!(message, FromPbx::Cancel(_))
+            && self.far_ends.get(&sender.far).is_some_and(|far| !far.has_invite());
         if is_premature {
             if let Some(delay_ms) = retransmit_delay(attempt) {
                 let delay_ms = delay_ms / 10;
@@ -552,7 +555,10 @@ impl World {
         let lost = !self.is_settling && self.rng.chance_per_mille(self.plan.loss_per_mille);
         if !is_suppressed {
             let suffix = if lost { ", lost" } else { "" };
-            self.add_trace(&format!("node {} -> far end {} of {}: {message:?}{suffix}", sender.node, sender.far, sender.leg));
+            self.add_trace(&format!(
+                "node {} -> far end {} of {}: {message:?}{suffix}",
+                sender.node, sender.far, sender.leg
+            ));
         }
         if !is_suppressed && !lost {
             let delay = self.rng.range(1, 20);
@@ -628,7 +634,8 @@ impl World {
             }
             FromPhone::Hold(held) if sim_leg.answered && sim_leg.ending.is_none() => {
                 self.with_leg(node, incarnation, leg, |sim_leg| sim_leg.held = *held);
-                let event = LegEvent::Reinvited { held: *held, codec: None, checkpoint: sim_leg.answer_info().checkpoint };
+                let event =
+                    LegEvent::Reinvited { held: *held, codec: None, checkpoint: sim_leg.answer_info().checkpoint };
                 self.report(node, incarnation, leg, event);
             }
             // The session of a leg that has ended is not refreshed.

@@ -30,7 +30,8 @@ impl World {
     pub fn has_lease(&self, node: u64) -> bool {
         let process = self.nodes.get(&node).and_then(|node| node.process.as_ref());
         let now = self.boot_time();
-        process.is_some_and(|process| process.leases.is_valid(now) && !process.heartbeats.lease_remaining(now).is_zero())
+        process
+            .is_some_and(|process| process.leases.is_valid(now) && !process.heartbeats.lease_remaining(now).is_zero())
     }
 
     /// The incarnation of `node` that `observer` knows to have ended.

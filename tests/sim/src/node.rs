@@ -28,10 +28,10 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::actors::SimEffects;
-use crate::raft::{ProposalResult, Message, Origin};
 use crate::disk::Disk;
 use crate::legs::{Leg, SimLegs};
 use crate::liveness::{Revalidation, boot_time};
+use crate::raft::{Message, Origin, ProposalResult};
 use crate::world::{Event, Sim, World};
 use crate::{channels, customers, erasure, operators, site};
 

@@ -243,7 +243,10 @@ impl World {
         }
         if to == crate::voicemail::NUMBER {
             let (at, zeroes_out) = (self.rng.log_uniform(500, 10_000), self.rng.chance_per_mille(300));
-            self.schedule(at, Event::PhoneAction(far, if zeroes_out { PhoneAction::Dtmf('0') } else { PhoneAction::HangUp }));
+            self.schedule(
+                at,
+                Event::PhoneAction(far, if zeroes_out { PhoneAction::Dtmf('0') } else { PhoneAction::HangUp }),
+            );
         }
         self.maybe_hold(far);
     }
@@ -555,7 +558,8 @@ impl World {
                 self.end_far_end(number);
                 self.send_from_phone(number, FromPhone::Final(status), 0);
             }
-            (PhoneAction::HangUp, FarEndState::Up) if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
+            (PhoneAction::HangUp, FarEndState::Up)
+                if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
             (PhoneAction::HangUp, FarEndState::Up) => {
                 self.end_far_end(number);
                 self.send_from_phone(number, FromPhone::Bye, 0);

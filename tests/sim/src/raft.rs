@@ -307,7 +307,8 @@ impl World {
     fn accept_proposal(&mut self, node: u64, origin: Origin, proposal: Proposal) {
         let now = self.boot_time();
         let process = self.nodes.get(&node).and_then(|node| node.process.as_ref());
-        let can_accept = process.is_some_and(|process| process.clock.is_synced() && !process.leases.confirmed_remaining(now).is_zero());
+        let can_accept = process
+            .is_some_and(|process| process.clock.is_synced() && !process.leases.confirmed_remaining(now).is_zero());
         if !can_accept {
             return self.send_result(node, origin, ProposalResult::NotAppended);
         }

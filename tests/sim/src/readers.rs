@@ -7,8 +7,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use strowger_model::crm::ErasureMatch;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::rng::Rng;
 use crate::disk::Disk;
+use crate::rng::Rng;
 use crate::world::World;
 
 const READERS: u64 = 2;
@@ -77,7 +77,8 @@ impl Reader {
         if let Some((served, seen)) = served.iter().zip(seen).find(|(served, seen)| served != seen) {
             return Some(format!("read {:?}, but the node serves {:?}", seen.0, served.0));
         }
-        (served.len() != seen.len()).then(|| format!("read {} events, but the node serves {}", seen.len(), served.len()))
+        (served.len() != seen.len())
+            .then(|| format!("read {} events, but the node serves {}", seen.len(), served.len()))
     }
 }
 

@@ -9,7 +9,7 @@ use strowger_model::ids::{LegId, NodeId};
 
 use crate::legs::{FromPbx, parse_checkpoint};
 use crate::phones::FromPhone;
-use crate::world::{LegTimer, Event, Sender, World};
+use crate::world::{Event, LegTimer, Sender, World};
 
 /// Lookup retries for a leg that is being resumed, as in the daemon.
 const LOOKUP_RETRIES: u32 = 20;

@@ -15,20 +15,20 @@ use strowger_model::ids::{CallId, LegId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::raft::{Raft, Message};
 use crate::apply_faults::ApplyFaults;
-use crate::rng::Rng;
 use crate::channels::providers::Providers;
 use crate::checks::Checks;
 use crate::customers::oracle::Oracle;
 use crate::delivery::Ledger;
 use crate::erasure::Erasure;
-use crate::legs::FromPbx;
 use crate::faults::Fault;
+use crate::legs::FromPbx;
 use crate::node::Node;
-use crate::phones::{FarEnd, FromPhone, PhoneAction, Phone};
+use crate::phones::{FarEnd, FromPhone, Phone, PhoneAction};
 use crate::plan::Plan;
+use crate::raft::{Message, Raft};
 use crate::readers::Readers;
+use crate::rng::Rng;
 use crate::trace::Trace;
 
 /// A simulation event.

@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::{TempDir, tempdir};
 
 use super::conditions::{self, Build};
-use super::documents::{Metrics, GENERATED, is_intact, publish};
+use super::documents::{GENERATED, Metrics, is_intact, publish};
 use super::store::{RESULTS, Section, Store};
 use super::*;
 use crate::binaries::{fixture, repository, run};

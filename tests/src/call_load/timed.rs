@@ -9,7 +9,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::{Options, Pair, Request, SIP, T1, accept, ack_for, in_dialog, authorize, set_header, unique_invite};
+use super::{Options, Pair, Request, SIP, T1, accept, ack_for, authorize, in_dialog, set_header, unique_invite};
 use crate::arrival;
 use crate::phone::message::{Message, response_to};
 use crate::poll::DEADLINE;

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use nix::sys::signal::Signal;
 
-use super::{NetnsCluster, index_of, in_namespace, service};
+use super::{NetnsCluster, in_namespace, index_of, service};
 use crate::binaries::{ip, run};
 
 /// A locally administered MAC address that no interface has.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::{NetnsCluster, index_of};
-use crate::process::{Process, use_production_leases};
 use crate::binaries;
+use crate::process::{Process, use_production_leases};
 
 /// A small tmpfs, unmounted on drop.
 #[derive(Debug)]

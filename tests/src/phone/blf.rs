@@ -105,7 +105,9 @@ impl BlfPhone {
 
     /// Waits for a NOTIFY that satisfies `predicate`, skipping the first `skip`.
     pub fn wait(&self, skip: usize, timeout: Duration, predicate: impl Fn(&Message) -> bool) -> Option<Notification> {
-        poll_until(timeout, || self.notifications().into_iter().skip(skip).find(|notification| predicate(&notification.message)))
+        poll_until(timeout, || {
+            self.notifications().into_iter().skip(skip).find(|notification| predicate(&notification.message))
+        })
     }
 
     /// Waits until the latest NOTIFY has this state, and returns it.

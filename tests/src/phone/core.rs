@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
-use super::calls::{Phase, CallState, Retransmit, CallView};
+use super::calls::{CallState, CallView, Phase, Retransmit};
 use super::link::{Connection, Link, TICK, lock};
 use super::message::{Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of};
 use crate::poll::{DEADLINE, poll_until};

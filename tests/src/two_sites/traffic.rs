@@ -6,14 +6,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{NORTH, SOUTH, TwoSites, carrier_address, office_address};
-use crate::netns_cluster::site::secret;
 use crate::baresip::{Account, Baresip};
 use crate::browser::Browser;
 use crate::cluster::MUSIC_HZ;
+use crate::concurrent_calls::ConcurrentCalls;
+use crate::netns_cluster::site::secret;
 use crate::phone::{Call, Phone};
 use crate::poll::{DEADLINE, eventually};
 use crate::rtp::RtpPump;
-use crate::concurrent_calls::ConcurrentCalls;
 use crate::tone;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 9, 1));
@@ -49,7 +49,8 @@ impl Traffic {
             call
         });
         let pump = RtpPump::start();
-        let callers = ["1002", "1003"].map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).with_rtp_pump(&pump));
+        let callers =
+            ["1002", "1003"].map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).with_rtp_pump(&pump));
         let gateway = sites.on("sbc", || Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).with_rtp_pump(&pump));
         let servers = [NORTH, SOUTH].map(office_address);
         let outbound = ConcurrentCalls::establish_across(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
@@ -106,7 +107,9 @@ impl Traffic {
         self.agent_call.hang_up();
         for call in &self.queued {
             answer(&mut self.desktop);
-            eventually(DEADLINE, "the next caller's music stops", || (!call.audio().detects_tone(MUSIC_HZ)).then_some(()));
+            eventually(DEADLINE, "the next caller's music stops", || {
+                (!call.audio().detects_tone(MUSIC_HZ)).then_some(())
+            });
             assert_agent_audio(call, &mut self.desktop);
             call.hang_up();
         }

@@ -44,7 +44,8 @@ impl Engine {
             let trusts_caller_id = call.from.is_authenticated() || !row.from.is_authenticated();
             row.tenant == call.tenant
                 && row.is_resolved_by(cdr.client.as_ref(), cdr.queue.as_ref())
-                && (row.matches_caller(customer, &numbers) || trusts_caller_id && row.matches_caller(None, &caller_numbers))
+                && (row.matches_caller(customer, &numbers)
+                    || trusts_caller_id && row.matches_caller(None, &caller_numbers))
         });
     }
 
@@ -108,7 +109,9 @@ impl Engine {
     }
 
     pub(crate) fn remove_abandoned(&mut self, tenant: &TenantId, customer: &CustomerId) {
-        self.state.abandoned_callers.remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
+        self.state
+            .abandoned_callers
+            .remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
     }
 
     /// Queues a callback for an abandoned caller, after the queue's existing callbacks.

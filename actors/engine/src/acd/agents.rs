@@ -310,7 +310,9 @@ impl Engine {
         match agent.activity {
             // The callback customer never answered, or the caller hung up before media was connected. There is nothing
             // to wrap up, and the agent's idle time is not reset.
-            AgentActivity::Talking(call_id) if call_id == call.id && (segment.answered_at.is_none() || bye_crossed_answer(call)) => {
+            AgentActivity::Talking(call_id)
+                if call_id == call.id && (segment.answered_at.is_none() || bye_crossed_answer(call)) =>
+            {
                 agent.activity = AgentActivity::Idle;
             }
             AgentActivity::Talking(call_id) if call_id == call.id => {

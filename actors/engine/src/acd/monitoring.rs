@@ -89,7 +89,8 @@ impl Engine {
     /// The reason, if any, why a monitor at this extension cannot be added to the call.
     fn add_monitor_error(&self, call: &CallRow, extension: &Extension) -> Option<String> {
         let (id, count) = (call.id, call.monitors.len());
-        let is_participant = |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension);
+        let is_participant =
+            |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension);
         if call.legs.iter().any(is_participant) {
             Some(format!("{extension} takes part in {id} already"))
         } else if count >= limits::MONITORS_PER_CALL {
@@ -139,8 +140,8 @@ impl Engine {
     fn can_move_monitor(&self, monitor: &CallMonitor, to: CallId) -> bool {
         let call = self.state.calls.get(&to);
         call.is_some_and(|call| {
-            let is_allowed =
-                call.emergency.is_none() && call.monitoring_refusal(&monitor.queues, self.monitoring_queue(call)).is_none();
+            let is_allowed = call.emergency.is_none()
+                && call.monitoring_refusal(&monitor.queues, self.monitoring_queue(call)).is_none();
             let has_capacity = call.legs.len() < limits::LEGS_PER_CALL;
             is_allowed && has_capacity && self.add_monitor_error(call, &monitor.extension).is_none()
         })
@@ -182,7 +183,9 @@ impl Engine {
     pub(crate) fn update_monitors(&mut self, id: CallId) {
         self.record_monitored_parties(id);
         let fallback = self.state.calls.get(&id).and_then(|call| self.monitoring_queue(call)).cloned();
-        self.disconnect_monitors(id, |call, monitor| call.monitoring_refusal(&monitor.queues, fallback.as_ref()).is_some());
+        self.disconnect_monitors(id, |call, monitor| {
+            call.monitoring_refusal(&monitor.queues, fallback.as_ref()).is_some()
+        });
     }
 
     /// Disconnects the monitors started with a revoked token (`None` is the admin token).
@@ -202,7 +205,8 @@ impl Engine {
             let has_capacity = monitor.monitored.len() < limits::MONITORED_PARTIES_RECORDED;
             has_capacity && monitor.since.is_some()
         });
-        let parties = active.map(|monitor| (monitor.extension.clone(), self.monitored_parties(call, &monitor.extension)));
+        let parties =
+            active.map(|monitor| (monitor.extension.clone(), self.monitored_parties(call, &monitor.extension)));
         let is_new = |(extension, parties): &(Extension, BTreeSet<String>)| {
             let known = call.monitor(extension).map(|monitor| &monitor.monitored);
             known.is_some_and(|known| !parties.is_subset(known))

@@ -113,7 +113,8 @@ impl Engine {
 
     /// Whether the agent is skipped because no trunk accepted the call to their external number.
     pub(crate) fn is_undiallable(&self, key: &TenantKey<AgentId>) -> bool {
-        self.has_external_phone(key) && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
+        self.has_external_phone(key)
+            && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
     }
 
     pub(crate) fn record_offer(&mut self, call: CallId, key: &TenantKey<AgentId>, queue: &QueueName, first: LegId) {
@@ -135,8 +136,10 @@ impl Engine {
         };
         let mut excess = (row.legs.len() + needed).saturating_sub(limits::LEGS_PER_CALL);
         row.legs.retain(|leg| {
-            let evict =
-                excess > 0 && matches!(leg.role, LegRole::Agent(_)) && leg.observed == ObservedLegState::Ended && !leg.answered_late;
+            let evict = excess > 0
+                && matches!(leg.role, LegRole::Agent(_))
+                && leg.observed == ObservedLegState::Ended
+                && !leg.answered_late;
             excess -= usize::from(evict);
             !evict
         });

@@ -83,7 +83,8 @@ impl Engine {
         let client = queue.and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue)).cloned();
         let timeout_ms = if is_new {
             self.state.outages.get_mut(&encounter.id)?.calls += 1;
-            let fields = [("outage", Value::from(encounter.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
+            let fields =
+                [("outage", Value::from(encounter.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
             self.event("call.outage", id, fields);
             // Doubled, because the notice restarts after a failover.
             2 * limits::OUTAGE_NOTICE_MS

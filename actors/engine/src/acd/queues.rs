@@ -19,7 +19,8 @@ impl Engine {
         let Some(row) = self.state.calls.get(&call) else {
             return;
         };
-        let Some(queue_entry) = row.queue_entry.as_ref().filter(|queue_entry| queue_entry.reserved_until.is_some()) else {
+        let Some(queue_entry) = row.queue_entry.as_ref().filter(|queue_entry| queue_entry.reserved_until.is_some())
+        else {
             return;
         };
         let queue = (row.tenant.clone(), queue_entry.queue.clone());

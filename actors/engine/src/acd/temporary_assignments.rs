@@ -9,7 +9,12 @@ use crate::Engine;
 
 impl Engine {
     /// Starts or renews a temporary assignment, or ends it if `for_ms` is `None`.
-    pub(crate) fn set_temporary_assignment(&mut self, key: &TenantKey<AgentId>, queue: QueueName, for_ms: Option<u64>) -> Reply {
+    pub(crate) fn set_temporary_assignment(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        queue: QueueName,
+        for_ms: Option<u64>,
+    ) -> Reply {
         let result = match for_ms {
             Some(for_ms) => self.start_temporary_assignment(key, queue, for_ms),
             None => self

@@ -144,10 +144,9 @@ impl Engine {
     pub(crate) fn refund_calls_to_failed_bots(&mut self) -> Vec<CallId> {
         let failed_bot = |call: &CallRow| {
             call.auto_dialling()?;
-            let row =
-                self.state.breakers.values().find(|row| {
-                    row.open.as_ref().is_some_and(|open| !open.is_half_open) && self.may_reach_bot(call, row)
-                })?;
+            let row = self.state.breakers.values().find(|row| {
+                row.open.as_ref().is_some_and(|open| !open.is_half_open) && self.may_reach_bot(call, row)
+            })?;
             Some((call.id, row.provider.clone()))
         };
         let held: Vec<_> = self.state.calls.values().filter_map(failed_bot).collect();

@@ -191,7 +191,9 @@ impl Engine {
             })
         })?;
         let added = self.add_party(id, &by, &to);
-        added.map_err(|cause| Rejection::Conflict(format!("{to} does not join {id}: {}", describe_cause(cause, INVITER))))
+        added.map_err(|cause| {
+            Rejection::Conflict(format!("{to} does not join {id}: {}", describe_cause(cause, INVITER)))
+        })
     }
 
     /// Cancels a consultation or secure DTMF capture, and reconnects the original parties.
@@ -229,7 +231,12 @@ impl Engine {
         }
     }
 
-    fn dispatch_action(&mut self, tenant: &TenantId, client: Option<&ClientName>, action: Action) -> Result<(), Rejection> {
+    fn dispatch_action(
+        &mut self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        action: Action,
+    ) -> Result<(), Rejection> {
         match action {
             Action::SignIn { agent, extension } => self.sign_in(&(tenant.clone(), agent), extension),
             Action::Membership(agent, change) => self.change_membership(&(tenant.clone(), agent), change),
@@ -258,7 +265,9 @@ impl Engine {
             Action::FollowMe { extension, change } => self.set_follow_me(&(tenant.clone(), extension), change),
             Action::DoNotDisturb { extension, on } => self.set_do_not_disturb(&(tenant.clone(), extension), on),
             Action::Transfer { call, to, by } => self.transfer(tenant, call, (to, TransferMode::Blind), by.as_ref()),
-            Action::Consult { call, to, by } => self.transfer(tenant, call, (to, TransferMode::AttendedInCall), by.as_ref()),
+            Action::Consult { call, to, by } => {
+                self.transfer(tenant, call, (to, TransferMode::AttendedInCall), by.as_ref())
+            }
             Action::Connect { call, consult, by } => self.connect_by_command(tenant, (call, consult), &by),
             Action::Redirect { call, to } => {
                 let (row, _) = self.call_and_agent(tenant, call, None)?;

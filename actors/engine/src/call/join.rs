@@ -30,7 +30,11 @@ const DECLINED: Cause = Cause { status: 603, q850: 21 };
 impl Engine {
     /// Whether two legs belong to the same party: one extension, or two lines of one phone. A phone can put any host in
     /// its Contact, so the two lines must also have registered from the same host.
-    pub(crate) fn is_same_party(&self, (call, leg): (&CallRow, &LegRow), (other, other_leg): (&CallRow, &LegRow)) -> bool {
+    pub(crate) fn is_same_party(
+        &self,
+        (call, leg): (&CallRow, &LegRow),
+        (other, other_leg): (&CallRow, &LegRow),
+    ) -> bool {
         let extension = self.party_at(call, leg).extension;
         let other_extension = self.party_at(other, other_leg).extension;
         let Some((extension, other_extension)) = extension.zip(other_extension) else {
@@ -98,7 +102,11 @@ impl Engine {
             let is_eligible = consult.emergency.is_none() && consult.consulting_leg().is_none();
             let is_connected = consult.connected_legs().chain(consult.secure_dtmf_legs()).next().is_some();
             let is_ringing = is_eligible && !is_connected;
-            return if is_caller && is_ringing { self.transfer_semi_attended(id, leg, other.call) } else { Err(DECLINED) };
+            return if is_caller && is_ringing {
+                self.transfer_semi_attended(id, leg, other.call)
+            } else {
+                Err(DECLINED)
+            };
         }
         let (Some(transferee), Some(target)) = (call.peers(leg).next(), consult.peers(other.leg).next()) else {
             return Err(Cause::NO_DIALOG);
@@ -199,8 +207,11 @@ impl Engine {
             return Err(cause);
         }
         let is_waiting = self.state.calls.get(&other).is_some_and(CallRow::is_waiting);
-        let ending =
-            if is_waiting { (Disposition::Overflowed, Cause::NORMAL) } else { (Disposition::Abandoned, Cause::CANCELLED) };
+        let ending = if is_waiting {
+            (Disposition::Overflowed, Cause::NORMAL)
+        } else {
+            (Disposition::Abandoned, Cause::CANCELLED)
+        };
         self.end_joined_call(other, id, ending);
         Ok(())
     }

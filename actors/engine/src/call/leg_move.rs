@@ -31,7 +31,8 @@ impl Engine {
         };
         let target = self.state.calls.get(&to)?;
         // The media address is kept unless the leg moves to another node.
-        let address = Some(media_address).filter(|media_address| target.owner == owner && target.address != *media_address);
+        let address =
+            Some(media_address).filter(|media_address| target.owner == owner && target.address != *media_address);
         let copy = self.state.calls.leg_mut(from, leg)?;
         (copy.observed, copy.desired) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
         let is_ringing = old.target.is_some() && old.observed == ObservedLegState::Fresh;

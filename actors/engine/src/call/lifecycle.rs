@@ -246,12 +246,16 @@ impl Engine {
                 Observation::Bot { leg, prompt, report } => {
                     self.bot_reported(id, (leg, prompt), report);
                 }
-                Observation::DigitsEntered { leg, prompt, digits } => self.save_partial_digits(id, (leg, prompt), digits),
+                Observation::DigitsEntered { leg, prompt, digits } => {
+                    self.save_partial_digits(id, (leg, prompt), digits)
+                }
                 Observation::NewPin { prompt, hash, .. } => self.new_pin_entered(id, prompt, hash),
                 Observation::AudioStored { recording, is_replicated, is_silent, .. } => {
                     self.audio_replicated(id, recording, (is_replicated, is_silent))
                 }
-                Observation::AudioMissing { leg, recording, is_lost } => self.audio_missing(id, leg, (recording, is_lost)),
+                Observation::AudioMissing { leg, recording, is_lost } => {
+                    self.audio_missing(id, leg, (recording, is_lost))
+                }
             }
         }
         if current.is_some() {

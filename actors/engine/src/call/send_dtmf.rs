@@ -23,7 +23,8 @@ impl Engine {
         let candidates = call.legs.iter().filter(|row| {
             accepts_dtmf(call, row)
                 && leg.is_none_or(|leg| leg == row.id)
-                && agent_leg.is_none_or(|agent_leg| agent_leg.is_some_and(|agent_leg| is_peer(call, agent_leg.id, row.id)))
+                && agent_leg
+                    .is_none_or(|agent_leg| agent_leg.is_some_and(|agent_leg| is_peer(call, agent_leg.id, row.id)))
         });
         // Prefer the consulted party, then an external one, then the one called last.
         let consulted = call.consulting_leg().and_then(|leg| call.consult_peer(leg));

@@ -264,8 +264,7 @@ impl Engine {
     /// Rewinds the schedules that were set while the clock was `by_ms` ahead.
     fn rewind_schedules(&mut self, by_ms: u64) {
         let now = self.state.meta.now;
-        for row in self.state.progress.iter_mut_if(|row| matches!(row.job, ClusterJob::Report(_)) && row.done > now.0)
-        {
+        for row in self.state.progress.iter_mut_if(|row| matches!(row.job, ClusterJob::Report(_)) && row.done > now.0) {
             (row.done, row.part) = (now.0, 0);
         }
         for row in self.state.targets.iter_mut_if(|row| row.checked_to > now) {

@@ -24,8 +24,10 @@ impl Engine {
         if until <= self.state.meta.now || call.task.is_some() || call.emergency.is_some() {
             return None;
         }
-        let mut ringing =
-            call.legs.iter().filter(|leg| leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert);
+        let mut ringing = call
+            .legs
+            .iter()
+            .filter(|leg| leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert);
         let (Some(leg), None) = (ringing.next(), ringing.next()) else {
             return None;
         };

@@ -150,8 +150,9 @@ impl Engine {
     /// cancelled without being counted. Returns the parties that were ringing.
     fn orphan_ringing_legs(&mut self, id: CallId, continued: Option<LegId>) -> Vec<RingingParty> {
         let now = self.state.meta.now;
-        let is_unanswered =
-            |leg: &&LegRow| leg.target.is_some() && leg.observed == ObservedLegState::Fresh && Some(leg.id) != continued;
+        let is_unanswered = |leg: &&LegRow| {
+            leg.target.is_some() && leg.observed == ObservedLegState::Fresh && Some(leg.id) != continued
+        };
         let has_any = |call: &&CallRow| call.legs.iter().any(|leg| is_unanswered(&leg));
         let Some(call) = self.state.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();

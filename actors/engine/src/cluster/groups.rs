@@ -47,7 +47,8 @@ impl Engine {
         plan.extend(retired);
         // `since` dates the plan, so comparing it would make an unchanged plan look new.
         let without_since = |member: GroupMembership| GroupMembership { since: 0, ..member };
-        let is_current = |row: &AddressRow| row.membership.map(without_since) == plan.get(&row.address).copied().map(without_since);
+        let is_current =
+            |row: &AddressRow| row.membership.map(without_since) == plan.get(&row.address).copied().map(without_since);
         if self.state.addresses.values().all(is_current) {
             return;
         }

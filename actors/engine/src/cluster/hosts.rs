@@ -18,7 +18,12 @@ type Incarnation = (NodeId, u64);
 impl Engine {
     /// Bars a node from a service address. If it is the holder, the address moves to the next node. If no node is
     /// eligible, the address stays unassigned until one comes up or is unbarred.
-    pub(crate) fn address_barred(&mut self, incarnation: Incarnation, address: IpAddr, reason: AddressBarReason) -> Reply {
+    pub(crate) fn address_barred(
+        &mut self,
+        incarnation: Incarnation,
+        address: IpAddr,
+        reason: AddressBarReason,
+    ) -> Reply {
         let id = incarnation.0;
         // The report may commit after its node has restarted or been declared down.
         if !self.is_live_incarnation(incarnation) {

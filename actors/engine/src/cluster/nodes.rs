@@ -487,7 +487,8 @@ impl Engine {
     }
 
     fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
-        let unlisted = self.state.agents.keys_if(|(key_tenant, id), _| key_tenant == tenant && !site.agents.contains_key(id));
+        let unlisted =
+            self.state.agents.keys_if(|(key_tenant, id), _| key_tenant == tenant && !site.agents.contains_key(id));
         for key in unlisted {
             // An agent on a call is kept, and removed by a site change after the call ends.
             let idle = self

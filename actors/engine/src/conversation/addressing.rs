@@ -66,9 +66,9 @@ impl Engine {
     /// Rejects the account's own addresses: a copy would loop back as a new message.
     pub(crate) fn check_recipients(&self, row: &ConversationRow, envelope: &MailEnvelope) -> Result<(), Rejection> {
         let spec = self.account_spec(&row.tenant, &row.account);
-        let address = envelope
-            .recipients()
-            .find(|recipient| !is_same_address(recipient, &row.party.address) && spec.is_some_and(|spec| spec.email.receives(recipient)));
+        let address = envelope.recipients().find(|recipient| {
+            !is_same_address(recipient, &row.party.address) && spec.is_some_and(|spec| spec.email.receives(recipient))
+        });
         match address {
             Some(address) => Err(Rejection::Conflict(format!(
                 "{address} is an address of {} itself; remove it from the recipients",

@@ -102,7 +102,8 @@ impl Engine {
         let mut unbound = Vec::new();
         for file in content.files() {
             let stored = read::attachment(rows, file.id).filter(|stored| {
-                let is_allowed = stored.conversation.map_or(stored.uploader == self.state.batch.author, |id| id == row.id);
+                let is_allowed =
+                    stored.conversation.map_or(stored.uploader == self.state.batch.author, |id| id == row.id);
                 is_allowed && stored.file == *file && stored.stored == file.bytes
             });
             let stored = stored.ok_or_else(|| Rejection::NotFound(format!("attachment {}", file.id)))?;

@@ -138,18 +138,23 @@ impl Engine {
 
     /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
     pub(crate) fn conversation_overflow(&self, row: &ConversationRow, is_entering: bool) -> Option<QueueName> {
-        let queue_entry = row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty() && !row.is_assigned())?;
+        let queue_entry =
+            row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty() && !row.is_assigned())?;
         let queue = (row.tenant.clone(), row.queue.clone());
         let rules = &self.queue_spec(&queue)?.treatment;
-        let unstaffed = rules.unstaffed.as_ref().filter(|_| is_entering && !self.channel_is_staffed(&queue, row.medium()));
+        let unstaffed =
+            rules.unstaffed.as_ref().filter(|_| is_entering && !self.channel_is_staffed(&queue, row.medium()));
         let over_length = rules
             .max_length
             .as_ref()
             .filter(|(max, _)| is_entering && self.conversations_waiting(&queue, row.medium()) >= *max as usize);
-        let over_wait = rules.max_wait.as_ref().filter(|(ms, _)| self.state.meta.now.since(queue_entry.entered_at) >= *ms);
-        [unstaffed, over_length.map(|rule| &rule.1), over_wait.map(|rule| &rule.1)].into_iter().find_map(|target| match target {
-            Some(Target::Queue(queue)) if !row.queues.contains(queue) => Some(queue.clone()),
-            _ => None,
+        let over_wait =
+            rules.max_wait.as_ref().filter(|(ms, _)| self.state.meta.now.since(queue_entry.entered_at) >= *ms);
+        [unstaffed, over_length.map(|rule| &rule.1), over_wait.map(|rule| &rule.1)].into_iter().find_map(|target| {
+            match target {
+                Some(Target::Queue(queue)) if !row.queues.contains(queue) => Some(queue.clone()),
+                _ => None,
+            }
         })
     }
 
@@ -197,7 +202,9 @@ impl Engine {
         };
         let talk_ms = self.state.meta.now.since(*since);
         row.handle_ms += talk_ms;
-        self.count_conversation(row, Some(&agent), |counters| counters.record(StatsEvent::TalkTime { talk_ms, hold_ms: 0 }));
+        self.count_conversation(row, Some(&agent), |counters| {
+            counters.record(StatsEvent::TalkTime { talk_ms, hold_ms: 0 })
+        });
         if let Some(agent) = self.state.agents.get_mut(&(row.tenant.clone(), agent)) {
             agent.inbox.handle_ms += talk_ms;
         }

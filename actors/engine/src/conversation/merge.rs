@@ -109,8 +109,9 @@ impl Engine {
                 self.claim_conversation(rows, target, agent);
             }
         } else if source.is_parked() {
-            let is_sooner =
-                source.snoozed_until().is_some_and(|until| target.snoozed_until().is_none_or(|current| until < current));
+            let is_sooner = source
+                .snoozed_until()
+                .is_some_and(|until| target.snoozed_until().is_none_or(|current| until < current));
             if is_closed {
                 (target.owner, target.survey_pending) = (source.owner.clone(), false);
             }

@@ -176,9 +176,10 @@ impl Engine {
         if row.reopened != Some(ReopenCause::Bounce) {
             return;
         }
-        let latest =
-            participants::recent(rows, row).find(|message| message.id.seq == seq || message.sender == MessageSender::Customer);
-        if latest.is_some_and(|message| message.id.seq == seq) && (row.is_active() || self.park_conversation(row, None).is_ok())
+        let latest = participants::recent(rows, row)
+            .find(|message| message.id.seq == seq || message.sender == MessageSender::Customer);
+        if latest.is_some_and(|message| message.id.seq == seq)
+            && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
             // A resent forward is not a reply to the customer.
             let last = participants::recent(rows, row)

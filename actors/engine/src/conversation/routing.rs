@@ -48,7 +48,8 @@ impl Engine {
                 self.review_parked(rows, &mut row, is_orphaned);
             }
             self.review_waiting(rows, &mut row);
-            let is_sooner = self.conversation_deadline(&row).is_some_and(|due| row.due.is_none_or(|scheduled| due < scheduled));
+            let is_sooner =
+                self.conversation_deadline(&row).is_some_and(|due| row.due.is_none_or(|scheduled| due < scheduled));
             if is_sooner || self.state.conversations.get(id) != Some(&row) {
                 self.save_conversation(rows, row);
             }
@@ -145,7 +146,9 @@ impl Engine {
                 row.reopened.take_if(|cause| *cause == ReopenCause::Assigned);
             }
             queue_entry.skipped_agents.retain(|skipped| skipped.agent != agent);
-            queue_entry.skipped_agents.push(SkippedAgent { agent, until: Some(self.state.meta.now.plus(limits::REOFFER_MS)) });
+            queue_entry
+                .skipped_agents
+                .push(SkippedAgent { agent, until: Some(self.state.meta.now.plus(limits::REOFFER_MS)) });
         }
     }
 
@@ -279,8 +282,13 @@ impl Engine {
             step: queue_entry.step,
             priority: queue_entry.priority,
         };
-        let mut explanation =
-            self.explain_assignment(pool, row.routing_id(), &request, &matched.search, std::slice::from_ref(&matched.agent))?;
+        let mut explanation = self.explain_assignment(
+            pool,
+            row.routing_id(),
+            &request,
+            &matched.search,
+            std::slice::from_ref(&matched.agent),
+        )?;
         for candidate in &mut explanation.candidates {
             let inbox = &self.state.agents.get(&(row.tenant.clone(), candidate.agent.clone()))?.inbox;
             if inbox.last_offer > 0 {

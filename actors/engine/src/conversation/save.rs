@@ -68,7 +68,8 @@ impl Engine {
         }
         if let Some(row) = new.as_ref().or(old.as_ref()) {
             let pools = self.state.conversation_index.pools.get(&row.medium());
-            let request = new.as_ref().zip(pools).and_then(|(new, pools)| self.conversation_routing_request(new, pools));
+            let request =
+                new.as_ref().zip(pools).and_then(|(new, pools)| self.conversation_routing_request(new, pools));
             if let Some(pools) = self.state.conversation_index.pools.get_mut(&row.medium()) {
                 pools.update_request(row.routing_id(), request);
             }

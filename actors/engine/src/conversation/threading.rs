@@ -30,12 +30,14 @@ impl Engine {
         }
         let (party, any_party) = ((tenant, &new.account, new.from.address.as_str()), (tenant, &new.account, ""));
         let (address, has_participants) = (keys::alias_key(AliasKind::Address, party, ""), self.has_participants(new));
-        let by_key = new
+        let by_key = new.thread.iter().flat_map(|key| {
+            [keys::alias_key(AliasKind::Thread, party, key), keys::alias_key(AliasKind::Part, any_party, key)]
+        });
+        let by_cc = new
             .thread
             .iter()
-            .flat_map(|key| [keys::alias_key(AliasKind::Thread, party, key), keys::alias_key(AliasKind::Part, any_party, key)]);
-        let by_cc =
-            new.thread.iter().filter(|_| has_participants).map(|key| keys::alias_key(AliasKind::Thread, any_party, key));
+            .filter(|_| has_participants)
+            .map(|key| keys::alias_key(AliasKind::Thread, any_party, key));
         let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address()).then(|| address.clone());
         let ids =
             by_key.chain(by_cc).chain(by_address).filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
@@ -148,9 +150,12 @@ impl Engine {
         };
         let mut texts: Vec<Message> = participants::recent(rows, &earlier)
             .take_while(|message| {
-                message.sender != MessageSender::Customer && self.state.meta.now.since(message.at) < limits::SMS_CONTEXT_MS
+                message.sender != MessageSender::Customer
+                    && self.state.meta.now.since(message.at) < limits::SMS_CONTEXT_MS
             })
-            .filter(|message| matches!(message.status, MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown))
+            .filter(|message| {
+                matches!(message.status, MessageStatus::Sent | MessageStatus::Delivered | MessageStatus::Unknown)
+            })
             .take(limits::SMS_CONTEXT_MESSAGES)
             .collect();
         texts.reverse();

@@ -42,7 +42,9 @@ impl Engine {
         match change {
             // A repeated request changes nothing.
             AppointmentChange::Book(slot) | AppointmentChange::Reschedule(slot)
-                if booking.is_some_and(|appointment| appointment.station == slot.station && appointment.start == slot.start) => {}
+                if booking.is_some_and(|appointment| {
+                    appointment.station == slot.station && appointment.start == slot.start
+                }) => {}
             AppointmentChange::Book(slot) => {
                 refuse_if(booking.is_some(), AppointmentError::AlreadyBooked)?;
                 let is_full = before.appointments.len() >= limits::CASE_APPOINTMENTS;
@@ -100,7 +102,8 @@ impl Engine {
             case.content.fields.insert(STATION_FIELD.to_owned(), slot.station.clone());
             case.content.check().map_err(Rejection::Conflict)?;
         }
-        let moved = case.booking().map(|appointment| (appointment.booked_at, appointment.rescheduled.saturating_add(1)));
+        let moved =
+            case.booking().map(|appointment| (appointment.booked_at, appointment.rescheduled.saturating_add(1)));
         let (booked_at, rescheduled) = moved.unwrap_or((now, 0));
         case.appointments.retain(|appointment| !appointment.is_booked());
         case.appointments.push(Appointment {

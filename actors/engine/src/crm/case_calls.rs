@@ -73,7 +73,8 @@ impl Engine {
         }
         let list = keys::by_case(&after.tenant, after.id);
         for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_SCANNED_PER_CONTACT) {
-            let trigger = self.site(&after.tenant).and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.reason));
+            let trigger =
+                self.site(&after.tenant).and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.reason));
             let is_for_appointment = task.data.appointment.is_some()
                 || matches!(trigger, Some(Booked | AppointmentReminder | Cancelled | NoShow));
             let reason = match trigger {

@@ -253,5 +253,9 @@ fn cases_of_numbers(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &Cus
 }
 
 fn open_cases_of_caller(list: CaseList) -> CaseSearch {
-    CaseSearch { is_closed: Some(false), scan_limit: limits::CASES_PER_CALLER, ..first_cases(list, limits::CASES_PER_CALLER) }
+    CaseSearch {
+        is_closed: Some(false),
+        scan_limit: limits::CASES_PER_CALLER,
+        ..first_cases(list, limits::CASES_PER_CALLER)
+    }
 }

@@ -121,7 +121,10 @@ impl Engine {
         {
             content.headers.insert(BOOKING_HEADER.to_owned(), tag);
         }
-        let is_customer = customer_address.iter().chain(values.get("number")).any(|customer_address| customer_address.eq_ignore_ascii_case(address.trim()));
+        let is_customer = customer_address
+            .iter()
+            .chain(values.get("number"))
+            .any(|customer_address| customer_address.eq_ignore_ascii_case(address.trim()));
         if !is_customer {
             content.headers.insert(MessageContent::THIRD_PARTY_HEADER.to_owned(), "yes".to_owned());
         }

@@ -7,7 +7,7 @@
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
     Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress, CaseSearch, CaseSpec,
-    CaseState, CaseStep, CaseStepTarget, UNASSIGNED, NewCase, SlaDuration, case_key, find_cases, first_due, index_rows,
+    CaseState, CaseStep, CaseStepTarget, NewCase, SlaDuration, UNASSIGNED, case_key, find_cases, first_due, index_rows,
     next_timer, read_case,
 };
 use strowger_model::crm::case_summary::CaseSummaryRow;

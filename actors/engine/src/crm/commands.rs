@@ -56,7 +56,9 @@ impl Engine {
             CrmChange::Case(change) => self.change_case(rows, tenant, *change),
             CrmChange::DeleteCase { case } => self.delete_case(rows, tenant, case),
             CrmChange::SubmitWrapUp(end) => self.submit_wrap_up(rows, tenant, *end),
-            CrmChange::Resegment { site_version, step } => self.apply_segmentation_step(rows, tenant, (site_version, step)),
+            CrmChange::Resegment { site_version, step } => {
+                self.apply_segmentation_step(rows, tenant, (site_version, step))
+            }
             CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
             CrmChange::Erase(request) => {
                 self.with_receipt(rows, None, |engine, rows| engine.begin_erasure(rows, tenant, request))

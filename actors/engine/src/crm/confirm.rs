@@ -25,9 +25,7 @@ impl Engine {
     ) -> FieldConfirmations {
         let is_user = matches!(self.state.batch.role, Some(Role::Agent | Role::Supervisor));
         let confirmation = match by {
-            WrittenBy::Token(name) if is_user => {
-                Some(FieldConfirmation { at: self.state.meta.now, by: name.clone() })
-            }
+            WrittenBy::Token(name) if is_user => Some(FieldConfirmation { at: self.state.meta.now, by: name.clone() }),
             WrittenBy::Token(_)
             | WrittenBy::System
             | WrittenBy::Import(_)

@@ -105,7 +105,9 @@ impl Engine {
             self.pin_customer(response.call);
         }
         let number = response.number;
-        let stored = response.contact.and_then(|contact| self.store_external_contact(rows, tenant, (&response.crm, number), contact));
+        let stored = response
+            .contact
+            .and_then(|contact| self.store_external_contact(rows, tenant, (&response.crm, number), contact));
         let Some(customer) = stored else {
             return Ok(Reply::Done);
         };
@@ -176,7 +178,8 @@ impl Engine {
         call.priority += case_priority;
         let (priority, preferred) = (call.priority, call.preferred.clone());
         let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting());
-        let updates_priority = queue_entry.is_some_and(|queue_entry| queue_entry.priority == before.0) && priority != before.0;
+        let updates_priority =
+            queue_entry.is_some_and(|queue_entry| queue_entry.priority == before.0) && priority != before.0;
         let updates_preference = queue_entry.is_some_and(|queue_entry| queue_entry.preferred == before.1);
         if updates_priority {
             self.set_queue_priority(id, priority);

@@ -13,7 +13,8 @@ use strowger_model::crm::file_merge::FileColumns;
 use strowger_model::crm::journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
 use strowger_model::crm::{
-    Customer, DerivedProfile, HistorySubject, ImportRow, Interaction, HistoricalContact, Profile, WrittenBy, field, keys,
+    Customer, DerivedProfile, HistoricalContact, HistorySubject, ImportRow, Interaction, Profile, WrittenBy, field,
+    keys,
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, ClientName, CrmSyncName, CustomerId, TenantId};
@@ -383,7 +384,12 @@ impl Engine {
     }
 
     /// Adds an imported contact to its customer's timeline. `None` if the customer was deleted after the row was read.
-    fn import_contact(&mut self, rows: &mut dyn Rows, tenant: &TenantId, imported: HistoricalContact) -> Option<UpsertResult> {
+    fn import_contact(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        imported: HistoricalContact,
+    ) -> Option<UpsertResult> {
         let id = canonical_id(rows, tenant, imported.contact.customer.clone());
         let mut customer = read_customer(rows, tenant, &id)?;
         let contact = Interaction { tenant: tenant.clone(), customer: id.clone(), ..imported.contact };

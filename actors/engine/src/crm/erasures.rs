@@ -55,7 +55,9 @@ fn resolve_subject(
                 customer.profile.client.clone_from(&original.client);
                 DataSubject::scoped(rows, &customer, request.shared.clone())
             }
-            None => DataSubject::scoped(rows, &customer, shared_addresses(rows, site, &customer, request.shared.clone())),
+            None => {
+                DataSubject::scoped(rows, &customer, shared_addresses(rows, site, &customer, request.shared.clone()))
+            }
         });
     }
     if request.is_unlinked
@@ -116,7 +118,8 @@ impl Engine {
             normalised.former_ids.clone_from(&subject.former_ids);
             *subject == normalised && person.former_ids.iter().all(|id| subject.former_ids.contains(id))
         };
-        let is_duplicate = |row: &&ErasureRow| row.tenant == *tenant && row.subject.as_ref().is_some_and(is_same_subject);
+        let is_duplicate =
+            |row: &&ErasureRow| row.tenant == *tenant && row.subject.as_ref().is_some_and(is_same_subject);
         if let Some(row) = self.state.erasures.values().find(is_duplicate) {
             return Ok(Reply::Erasure { id: row.id });
         }
@@ -284,8 +287,9 @@ impl Engine {
             for queue in
                 site.queues.keys().filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
             {
-                let claimed =
-                    person.attributable_addresses().filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
+                let claimed = person
+                    .attributable_addresses()
+                    .filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
                 for name in names.iter().chain(claimed) {
                     let key = contact_key(at, tenant, queue, name);
                     if rows.get(Table::LastContact, &key).is_some() {
@@ -474,11 +478,13 @@ impl Engine {
 
     /// Cancels the deadlines of saved queue positions, since they contain the number.
     fn erase_position_deadlines(&mut self, tenant: &TenantId, person: &DataSubject, scanner: &SubjectScanner<'_>) {
-        let is_subject =
-            |key_tenant: &TenantId, number: &str| key_tenant == tenant && (person.owns_number(number) || scanner.matches_number(number));
+        let is_subject = |key_tenant: &TenantId, number: &str| {
+            key_tenant == tenant && (person.owns_number(number) || scanner.matches_number(number))
+        };
         let is_stale_position = |deadline: &Deadline| match deadline {
             Deadline::SavedPosition(key_tenant, queue, number) => {
-                is_subject(key_tenant, number) && !self.state.saved_positions.contains_key(&(key_tenant.clone(), queue.clone(), number.clone()))
+                is_subject(key_tenant, number)
+                    && !self.state.saved_positions.contains_key(&(key_tenant.clone(), queue.clone(), number.clone()))
             }
             _ => false,
         };

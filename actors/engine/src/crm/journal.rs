@@ -59,7 +59,8 @@ impl Engine {
             let page = rows.scan(Table::CustomerImport, &keys::import_runs(&tenant), None, limits::IMPORTS_RETAINED);
             let mut runs = page.iter().filter_map(|(_, row)| decode_row::<ImportRun>(row));
             let is_old = |run: &ImportRun| {
-                run.is_expired || (self.retention_age(Some(run.id.0), run.started_at) > retention_ms && !run.is_undoing())
+                run.is_expired
+                    || (self.retention_age(Some(run.id.0), run.started_at) > retention_ms && !run.is_undoing())
             };
             let Some(mut run) = runs.find(is_old) else {
                 continue;

@@ -132,7 +132,8 @@ impl Engine {
 
     /// Repoints every in-memory reference from customer `from` to `into`.
     fn repoint_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let is_source = |row_tenant: &TenantId, id: &Option<CustomerId>| row_tenant == tenant && id.as_ref() == Some(from);
+        let is_source =
+            |row_tenant: &TenantId, id: &Option<CustomerId>| row_tenant == tenant && id.as_ref() == Some(from);
         let calls = self.state.calls.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         calls.for_each(|row| row.customer = Some(into.clone()));
         let conversations = self.state.conversations.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
@@ -153,7 +154,8 @@ impl Engine {
 
     /// Repoints abandoned callers, merging rows to keep one per customer and client.
     fn repoint_abandoned_callers(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let ids = self.state.abandoned_callers.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
+        let ids =
+            self.state.abandoned_callers.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
         for id in ids {
             let Some(mut row) = self.state.abandoned_callers.remove(&id) else {
                 continue;

@@ -22,7 +22,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_state::crm::{OfferResponse, DirtyCustomers};
+use strowger_state::crm::{DirtyCustomers, OfferResponse};
 use strowger_state::store::Writer;
 
 use crate::Engine;
@@ -150,7 +150,12 @@ impl Engine {
     }
 
     /// Stores and counts a customer's responses to offers.
-    fn record_offer_responses(&mut self, rows: &mut dyn Rows, (tenant, id): (&TenantId, &CustomerId), responses: Vec<OfferResponse>) {
+    fn record_offer_responses(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, id): (&TenantId, &CustomerId),
+        responses: Vec<OfferResponse>,
+    ) {
         let Some(mut customer) = read_customer(rows, tenant, id) else {
             return;
         };
@@ -243,7 +248,9 @@ impl Engine {
 
     pub(crate) fn emit_profile_change(&mut self, before: &DerivedProfile, customer: &Customer) {
         let after = &customer.derived;
-        let is_unchanged = before.segments == after.segments && before.tier == after.tier && before.offer_segment == after.offer_segment;
+        let is_unchanged = before.segments == after.segments
+            && before.tier == after.tier
+            && before.offer_segment == after.offer_segment;
         if is_unchanged {
             return;
         }

@@ -270,7 +270,8 @@ impl Engine {
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
     let cases = first_cases(CaseList::Customer(id.clone()), 1);
-    let tasks = tasks_by_index(rows, tenant, (&task_keys::by_customer(tenant, id), None), limits::TASKS_SCANNED_PER_CONTACT);
+    let tasks =
+        tasks_by_index(rows, tenant, (&task_keys::by_customer(tenant, id), None), limits::TASKS_SCANNED_PER_CONTACT);
     let was_tried = |task: &Task| !task.attempts.is_empty() || task.response.message.is_some();
     has_any(Table::Interaction, keys::timeline(tenant, id))
         || has_any(Table::RecordByCustomer, keys::customer_records(tenant, id))

@@ -7,7 +7,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::interaction::OnSiteVisit;
 use strowger_model::crm::merge::canonical_id;
-use strowger_model::crm::{Channel, Interaction, HistoricalContact, keys};
+use strowger_model::crm::{Channel, HistoricalContact, Interaction, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::TenantId;
 use strowger_model::limits;
@@ -25,8 +25,8 @@ impl Engine {
         visit: OnSiteVisit,
     ) -> Result<Reply, Rejection> {
         let customer_id = canonical_id(rows, tenant, visit.customer);
-        let mut customer =
-            read_customer(rows, tenant, &customer_id).ok_or_else(|| Rejection::NotFound(format!("customer {customer_id}")))?;
+        let mut customer = read_customer(rows, tenant, &customer_id)
+            .ok_or_else(|| Rejection::NotFound(format!("customer {customer_id}")))?;
         let (id, at) = (HistoricalContact::id(&visit.reference), visit.at);
         let existing = rows
             .scan(Table::Interaction, &keys::timeline(tenant, &customer_id), None, limits::FACTS_PER_KIND)

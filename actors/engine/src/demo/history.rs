@@ -17,7 +17,7 @@ use strowger_model::quality::ReviewChange;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::{QueueSpec, Site};
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::counters::{StatsEvent, STATS_INTERVAL_MS, Subject, interval_start};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsEvent, Subject, interval_start};
 use strowger_model::targets::canary::CanaryMark;
 use strowger_model::training::{Training, TrainingRow};
 use strowger_model::transcript::TranscriptRow;
@@ -113,7 +113,8 @@ impl Engine {
         } else if ivr.is_some_and(|visit| visit.to == Some(cdr.ended_at)) {
             (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
         } else {
-            (cdr.queue, cdr.queued_at, cdr.counted) = (Some(queue.clone()), Some(call.at), stats_events(queue, spec, call));
+            (cdr.queue, cdr.queued_at, cdr.counted) =
+                (Some(queue.clone()), Some(call.at), stats_events(queue, spec, call));
             if call.agent.is_some() {
                 (cdr.agent, cdr.answered_at, cdr.talk_ms) =
                     (call.agent.clone(), Some(call.left_at()), call.talk_ms.into());
@@ -210,7 +211,11 @@ fn stats_events(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Ve
     let mut events = vec![counted(call.at, None, StatsEvent::Entered)];
     events.extend(call.is_repeat.then(|| counted(call.at, None, StatsEvent::RepeatCall)));
     if call.agent.is_none() {
-        events.push(counted(call.left_at(), None, StatsEvent::Abandoned { in_target, short: wait_ms < spec.short_abandon_ms }));
+        events.push(counted(
+            call.left_at(),
+            None,
+            StatsEvent::Abandoned { in_target, short: wait_ms < spec.short_abandon_ms },
+        ));
         return events;
     }
     let answer = [StatsEvent::Offered, StatsEvent::Answered { wait_ms, in_target }];

@@ -57,8 +57,9 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         if call.is_preview() && row.is_none_or(|row| self.live_agent_leg(call, row).is_some()) {
-            let should_answer =
-                call.is_originating() && !call.requests_auto_answer() && !row.is_some_and(|row| row.signed_in_by_supervisor);
+            let should_answer = call.is_originating()
+                && !call.requests_auto_answer()
+                && !row.is_some_and(|row| row.signed_in_by_supervisor);
             self.dial_preview(id);
             return if should_answer { self.answer_by_command(tenant, id, agent) } else { Ok(()) };
         }

@@ -13,7 +13,7 @@ use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::command::{Action, Rejection};
 use strowger_model::crm::{Interaction, OfferResult, keys};
 use strowger_model::deadline::Deadline;
-use strowger_model::desktop::notes::{AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, CallNote};
+use strowger_model::desktop::notes::{AgentScriptPath, CallNote, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry};
 use strowger_model::desktop::session::LastCall;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, ClientName, QueueName, TenantId, TenantKey};
@@ -297,8 +297,7 @@ impl Engine {
     /// Rejects a call that the tenant never had or whose CDR was deleted.
     pub(crate) fn check_call_exists(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
-        let exists =
-            live.unwrap_or_else(|| self.ended_call_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant));
+        let exists = live.unwrap_or_else(|| self.ended_call_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant));
         if exists { Ok(()) } else { Err(Rejection::NotFound(call.to_string())) }
     }
 
@@ -398,8 +397,13 @@ impl Engine {
             self.set_last_call_outcome(key, id, &name);
         }
         let note = note.map(|text| self.note_entry(agent.clone(), text));
-        let outcome =
-            ChosenOutcome { name, by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now, credited_to };
+        let outcome = ChosenOutcome {
+            name,
+            by: self.annotation_author(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+            credited_to,
+        };
         self.write_summary_entry(id, SummaryEntry::Outcome(outcome));
         if let Some(note) = note {
             self.write_summary_entry(id, note);
@@ -445,7 +449,12 @@ impl Engine {
     }
 
     fn note_entry(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
-        SummaryEntry::Note(CallNote { by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now, text })
+        SummaryEntry::Note(CallNote {
+            by: self.annotation_author(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+            text,
+        })
     }
 
     /// Writes an author's note on a call. Other authors' notes are unaffected.
@@ -501,8 +510,13 @@ impl Engine {
         let live = self.state.calls.get(&id);
         // The audit log records only the first answer.
         self.state.batch.is_continued = live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &script));
-        let path =
-            AgentScriptPath { script, answers, by: self.annotation_author(agent.as_ref()), agent, at: self.state.meta.now };
+        let path = AgentScriptPath {
+            script,
+            answers,
+            by: self.annotation_author(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+        };
         self.write_summary_entry(id, SummaryEntry::ScriptPath(path));
         Ok(())
     }

@@ -69,7 +69,12 @@ impl Engine {
         Ok(reply)
     }
 
-    fn validate_wrap_up(&self, rows: &dyn Rows, tenant: &TenantId, submission: &WrapUpSubmission) -> Result<(), Rejection> {
+    fn validate_wrap_up(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        submission: &WrapUpSubmission,
+    ) -> Result<(), Rejection> {
         match &submission.agent {
             Some(agent) => self.check_can_annotate(tenant, (submission.call, Some(agent)))?,
             None => self.check_call_exists(rows, tenant, submission.call)?,

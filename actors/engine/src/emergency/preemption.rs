@@ -93,7 +93,8 @@ impl Engine {
             return self.callee_legs_failed(id);
         };
         // After a preemption, dial without backoff.
-        let is_new_round = min_tries > 0 && preempted_at.is_none() && candidates.iter().all(|candidate| candidate.tries == min_tries);
+        let is_new_round =
+            min_tries > 0 && preempted_at.is_none() && candidates.iter().all(|candidate| candidate.tries == min_tries);
         let retry_at = last.map(|last| last.plus(retry_backoff_ms(min_tries)));
         if let Some(retry_at) = retry_at.filter(|retry_at| is_new_round && *retry_at > now) {
             // Every destination has failed, so back off before the next round.

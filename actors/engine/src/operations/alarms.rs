@@ -4,8 +4,8 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::NodeId;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::event::Value;
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::quarantine::QUARANTINE_ALARM;
 
 use crate::Engine;
@@ -40,7 +40,9 @@ impl Engine {
         let contains = |list: &[NodeAlarm], alarm: &NodeAlarm| list.iter().any(|other| other.has_same_key(alarm));
         let reports_severity = self.has_level(2);
         let is_known = |alarm: &NodeAlarm| {
-            before.iter().any(|other| other.has_same_key(alarm) && (other.severity == alarm.severity || !reports_severity))
+            before
+                .iter()
+                .any(|other| other.has_same_key(alarm) && (other.severity == alarm.severity || !reports_severity))
         };
         for alarm in after.iter().filter(|alarm| !is_known(alarm)) {
             self.emit_alarm_event("alarm.raised", id, alarm);

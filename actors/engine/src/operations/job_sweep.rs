@@ -135,7 +135,9 @@ impl Engine {
             };
             let (job, client) = (Job::for_event(backlog.after, &event), backlog.spec.client.clone());
             let is_foreign = client.is_some()
-                && EVENT.client_of(&Context { site, rows: &*rows, key }, &event).is_some_and(|owner| Some(owner) != client);
+                && EVENT
+                    .client_of(&Context { site, rows: &*rows, key }, &event)
+                    .is_some_and(|owner| Some(owner) != client);
             if !is_foreign && queue.row(&*rows, &job.item).is_none_or(|row| !row.is_final()) {
                 let row = self.job_row(rows, queue, JobStatus::new(job, JobState::Failed, TARGET_REMOVED));
                 self.store_job(rows, &JobRow { client, ..row });

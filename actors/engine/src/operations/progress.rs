@@ -56,7 +56,9 @@ impl Engine {
             let secret = (tenant.clone(), webhook_secret(webhook));
             self.state.batch.secrets.push((secret, None));
         }
-        self.state.progress.remove_if(|(cursor_tenant, cursor_job), _| cursor_tenant == tenant && !site_jobs(site).any(|job| job == *cursor_job));
+        self.state.progress.remove_if(|(cursor_tenant, cursor_job), _| {
+            cursor_tenant == tenant && !site_jobs(site).any(|job| job == *cursor_job)
+        });
         for job in site_jobs(site) {
             let (done, part) = match &job {
                 ClusterJob::Report(_) => (self.state.meta.now.0, 0),

@@ -30,7 +30,8 @@ impl Engine {
         dialer.last_call = Some(id);
         dialer.surplus.extend(is_surplus.then_some(id));
         if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
-            task.predictive_status = Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
+            task.predictive_status =
+                Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
             task.day = day;
         }
     }

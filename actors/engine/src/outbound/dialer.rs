@@ -148,7 +148,8 @@ impl Engine {
         let lists = std::iter::once(keys::reserved_for(tenant, agent)).chain(lists);
         let mut budget = limits::TASKS_SCANNED;
         let mut last_rejection = None;
-        let outreach = if is_auto_dialled { Outreach::Agent(&assignee.station) } else { Outreach::Requested(&assignee.station) };
+        let outreach =
+            if is_auto_dialled { Outreach::Agent(&assignee.station) } else { Outreach::Requested(&assignee.station) };
         for (index, list) in lists.enumerate() {
             let is_promised = index == 0;
             for (key, _) in rows.scan(Table::TaskIndex, &list, None, budget) {

@@ -149,7 +149,10 @@ impl Engine {
             LeadAction::DoNotCall | LeadAction::Suppress => {
                 let same_id = matches.iter().filter(|other| task.has_same_id(other));
                 let list = (tenant, batch.dnc_list.as_ref());
-                let shared = same_id.clone().flat_map(|other| &other.lead.memberships).flat_map(|membership| &membership.numbers);
+                let shared = same_id
+                    .clone()
+                    .flat_map(|other| &other.lead.memberships)
+                    .flat_map(|membership| &membership.numbers);
                 for number in same_id.flat_map(Task::numbers).chain(shared.copied()).chain(marked).chain(address) {
                     self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
                 }
@@ -217,7 +220,8 @@ impl Engine {
         }
         let is_blocked = |other: &Task| {
             let mut numbers = other.known_numbers().into_iter();
-            other.state == TaskState::DoNotCall && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
+            other.state == TaskState::DoNotCall
+                && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
         };
         if matches.iter().any(is_blocked) {
             return RowResult::DoNotCall;
@@ -401,8 +405,8 @@ fn identify_lead<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static
 
 /// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
 fn add_membership(task: &mut Task, row: &Task, matches: &[Task]) {
-    let is_member =
-        task.lead.list == row.lead.list || task.lead.memberships.iter().any(|membership| Some(membership.list) == row.lead.list);
+    let is_member = task.lead.list == row.lead.list
+        || task.lead.memberships.iter().any(|membership| Some(membership.list) == row.lead.list);
     if is_member || !task.state.is_open() {
         return;
     }

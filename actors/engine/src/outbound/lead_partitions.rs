@@ -35,7 +35,8 @@ impl Engine {
 
     /// True if a priority lead of the campaign is due.
     pub fn has_priority_lead(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
-        self.active_partitions(tenant, campaign).any(|(_, partition)| partition.is_priority && partition.ready_at() <= self.state.meta.now)
+        self.active_partitions(tenant, campaign)
+            .any(|(_, partition)| partition.is_priority && partition.ready_at() <= self.state.meta.now)
     }
 
     /// The next due task of a campaign, whose eligibility is yet to be checked.
@@ -56,7 +57,9 @@ impl Engine {
         let mut heads: Vec<(Rank, ListId)> = self
             .active_partitions(tenant, campaign)
             .filter(|(_, partition)| partition.ready_at() <= now && !cursor.tried.contains(&partition.head))
-            .map(|(list, partition)| ((Reverse((partition.is_priority, list.priority)), partition.due, partition.head), list.id))
+            .map(|(list, partition)| {
+                ((Reverse((partition.is_priority, list.priority)), partition.due, partition.head), list.id)
+            })
             .filter(|(rank, _)| unlisted.as_ref().is_none_or(|(other, _)| rank < other))
             .collect();
         heads.sort_unstable();
@@ -77,7 +80,8 @@ impl Engine {
             };
             let mut partitions = self.state.lead_lists.get_mut(&key)?.partitions.iter_mut();
             // Capped, because an override or a site change may open the hours earlier.
-            partitions.find(|partition| partition.head == head)?.closed_until = opens_at.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
+            partitions.find(|partition| partition.head == head)?.closed_until =
+                opens_at.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
         }
         let ((.., id), key) = unlisted?;
         cursor.after = Some(key);

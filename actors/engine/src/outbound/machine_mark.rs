@@ -17,7 +17,8 @@ impl Engine {
 
     /// Moves a counted predictive call between `answered` and `machines`, after its mark was set or withdrawn.
     pub(crate) fn recount_machine(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
-        let call_task = cdr.task.as_ref().filter(|call_task| call_task.predictive_status.is_some() && self.has_level(3))?;
+        let call_task =
+            cdr.task.as_ref().filter(|call_task| call_task.predictive_status.is_some() && self.has_level(3))?;
         let campaign = (cdr.tenant.clone(), call_task.campaign.clone());
         let key = compliance_key(&campaign, call_task.day);
         let mut day = read_row::<ComplianceRow>(rows, Table::Compliance, &key)?;

@@ -75,7 +75,11 @@ impl Engine {
         let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
         let budgets = [
             (Limit::CostPerDay, client_limits.cost_per_day, spent.map_or(0, |row| row.day.in_period(now.day).cost)),
-            (Limit::CostPerMonth, client_limits.cost_per_month, spent.map_or(0, |row| row.month.in_period(now.month).cost)),
+            (
+                Limit::CostPerMonth,
+                client_limits.cost_per_month,
+                spent.map_or(0, |row| row.month.in_period(now.month).cost),
+            ),
         ];
         budgets.into_iter().find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
     }
@@ -140,7 +144,8 @@ impl Engine {
         }
         let is_paused = self.is_list_inactive(&task)
             || self.state.campaigns.get(&(task.tenant, task.campaign)).is_some_and(|row| row.is_paused);
-        let must_wait = is_paused || self.calling_hours_open_at(site, spec, task.number, &task.lead.time_zones).is_some();
+        let must_wait =
+            is_paused || self.calling_hours_open_at(site, spec, task.number, &task.lead.time_zones).is_some();
         must_wait.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 

@@ -103,7 +103,8 @@ impl Engine {
         (tenant, agent): &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> bool {
-        let promised = tasks_by_index(rows, tenant, (&keys::reserved_for(tenant, agent), None), limits::TASKS_SCANNED_PER_CONTACT);
+        let promised =
+            tasks_by_index(rows, tenant, (&keys::reserved_for(tenant, agent), None), limits::TASKS_SCANNED_PER_CONTACT);
         promised.iter().any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
     }
 }

@@ -347,7 +347,12 @@ impl Engine {
     ) {
         let mut numbers = std::collections::BTreeSet::from([number]);
         let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
-            let tasks = tasks_by_index(rows, list.0, (&keys::by_number(list.0, number), None), limits::TASKS_SCANNED_PER_CONTACT);
+            let tasks = tasks_by_index(
+                rows,
+                list.0,
+                (&keys::by_number(list.0, number), None),
+                limits::TASKS_SCANNED_PER_CONTACT,
+            );
             tasks.into_iter().find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
         });
         if let Some(lead) = lead {

@@ -152,7 +152,9 @@ impl Engine {
 
     fn dials_for(&self, agent: &TenantKey<AgentId>, name: &CampaignName) -> bool {
         let specs = self.site(&agent.0).and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
-        specs.is_some_and(|(spec, agent_spec)| spec.admits_agent(&agent.1, agent_spec) && !self.is_blended_out(agent, name, spec))
+        specs.is_some_and(|(spec, agent_spec)| {
+            spec.admits_agent(&agent.1, agent_spec) && !self.is_blended_out(agent, name, spec)
+        })
     }
 
     fn surplus_cost(&self, key: &CampaignKey) -> u32 {

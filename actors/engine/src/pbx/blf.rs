@@ -75,7 +75,8 @@ impl Engine {
         }
         let first = (tenant.clone(), subscriber.clone(), String::new());
         let existing = self.state.subscriptions.range(first..);
-        let own_rows = existing.take_while(|((row_tenant, row_subscriber, _), _)| row_tenant == tenant && row_subscriber == subscriber);
+        let own_rows = existing
+            .take_while(|((row_tenant, row_subscriber, _), _)| row_tenant == tenant && row_subscriber == subscriber);
         let existing: Vec<&SubscriptionRow> = own_rows.map(|(_, row)| row).collect();
         let is_full = existing.len() >= limits::SUBSCRIPTIONS_PER_EXTENSION;
         if !is_full && self.state.subscriptions.len() < limits::SUBSCRIPTIONS {

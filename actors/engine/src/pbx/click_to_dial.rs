@@ -25,8 +25,8 @@ impl Engine {
     pub(crate) fn dial(&mut self, rows: &dyn Rows, id: String, tenant: TenantId, request: Dial) -> Reply {
         let started = if request.options.customer_first {
             let from = Caller::from_extension(request.extension.clone());
-            let routes =
-                [request.to.as_str(), request.extension.as_str()].map(|number| self.route_dialled(&tenant, &from, number));
+            let routes = [request.to.as_str(), request.extension.as_str()]
+                .map(|number| self.route_dialled(&tenant, &from, number));
             self.dial_customer_first(rows, tenant, &request, &routes).map_err(Rejection::CallControl)
         } else {
             self.begin_dial(rows, tenant, request, self.pick_anchor())

@@ -38,7 +38,8 @@ impl Engine {
             return;
         };
         let existing = call.forward.take().filter(|forward| forward.by == by);
-        let mut forward = existing.unwrap_or(ForwardTargets { by, to: Vec::new(), reason: ForwardReason::Phone, earlier });
+        let mut forward =
+            existing.unwrap_or(ForwardTargets { by, to: Vec::new(), reason: ForwardReason::Phone, earlier });
         for number in to {
             if !forward.to.contains(&number) && forward.to.len() < limits::FORWARDS_PER_CALL {
                 forward.to.push(number);

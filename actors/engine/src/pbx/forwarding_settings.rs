@@ -16,7 +16,11 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    pub(crate) fn set_forwards(&mut self, key: &TenantKey<Extension>, request: ForwardRequest) -> Result<(), Rejection> {
+    pub(crate) fn set_forwards(
+        &mut self,
+        key: &TenantKey<Extension>,
+        request: ForwardRequest,
+    ) -> Result<(), Rejection> {
         let mut row = self.forwarding_of(key)?;
         let numbers = request.changes.iter().filter_map(|change| change.to.as_deref());
         for to in numbers {

@@ -130,7 +130,8 @@ impl Engine {
         {
             let picker = (pickup_call.tenant.clone(), picker.ok_or(Cause::FORBIDDEN)?);
             let is_same_party = self.served_party(call).extension.as_ref() == Some(&picker.1);
-            let since = self.ringing_since_at(call, &(picker.0.clone(), callee.clone()), &picker.1).ok_or(Cause::FORBIDDEN)?;
+            let since =
+                self.ringing_since_at(call, &(picker.0.clone(), callee.clone()), &picker.1).ok_or(Cause::FORBIDDEN)?;
             if is_same_party || !self.may_pick_up(&picker, callee) {
                 return Err(Cause::FORBIDDEN);
             }

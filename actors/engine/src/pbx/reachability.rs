@@ -118,7 +118,10 @@ impl Engine {
 
     /// Clears the failures of phones that the new site no longer qualifies.
     pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
-        let obsolete = self.state.unreachable_phones.keys_if(|(tenant, phone), _| *tenant == site.tenant && !is_qualified(site, phone));
+        let obsolete = self
+            .state
+            .unreachable_phones
+            .keys_if(|(tenant, phone), _| *tenant == site.tenant && !is_qualified(site, phone));
         for key in obsolete {
             self.clear_phone_failure(&key);
         }

@@ -18,8 +18,10 @@ impl Engine {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let room_call = self.state.calls.get(&room).ok_or(Cause::NO_DIALOG)?;
         let transferee = call.peers(leg).next().ok_or(Cause::NO_DIALOG)?;
-        let is_removed =
-            room_call.moderation().and_then(|moderation| moderation.seats.get(&seat)).is_some_and(|seat| seat.leaves_by.is_some());
+        let is_removed = room_call
+            .moderation()
+            .and_then(|moderation| moderation.seats.get(&seat))
+            .is_some_and(|seat| seat.leaves_by.is_some());
         let transferor = room_call
             .connected_legs()
             .find(|leg| leg.id == seat && leg.desired == DesiredLegState::Answer && !is_removed)
@@ -48,7 +50,12 @@ impl Engine {
     }
 
     /// Applies the lock, the seat reserved for a moderator and the limit per extension, with `seat` counted as free.
-    fn room_admits_transferee(&self, (call, transferee): (&CallRow, &LegRow), room_call: &CallRow, seat: LegId) -> bool {
+    fn room_admits_transferee(
+        &self,
+        (call, transferee): (&CallRow, &LegRow),
+        room_call: &CallRow,
+        seat: LegId,
+    ) -> bool {
         let Some(spec) = room_call.room().and_then(|name| self.site(&room_call.tenant)?.room(name)) else {
             return false;
         };
@@ -58,7 +65,8 @@ impl Engine {
         let reserved = usize::from(spec.wait_for_moderator && !has_moderator);
         let party = self.party_at(call, transferee);
         let extension = self.personal_extension(&call.tenant, &party);
-        let is_same_extension = |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
+        let is_same_extension =
+            |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
         let extension_limit = limits::ROOM_SLOTS_PER_EXTENSION.min(spec.max_participants.saturating_sub(1));
         !is_locked
             && room_call.peers(seat).count() + reserved < spec.max_participants

@@ -59,7 +59,9 @@ impl Engine {
         let before = std::mem::replace(&mut last.progress, progress);
         last.since = now;
         let outcome = match (before, progress) {
-            (TransferProgress::Ringing, TransferProgress::Finished(cause) | TransferProgress::Recalling(cause)) => cause,
+            (TransferProgress::Ringing, TransferProgress::Finished(cause) | TransferProgress::Recalling(cause)) => {
+                cause
+            }
             // Until it begins, a transfer counts as forbidden.
             (TransferProgress::Finished(Cause::FORBIDDEN), TransferProgress::Finished(cause)) => cause,
             _ => return,
@@ -99,7 +101,9 @@ impl Engine {
     pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
         match self.transfer_progress(id) {
             None | Some(TransferProgress::Finished(_)) => {}
-            Some(TransferProgress::Recalling(cause)) => self.set_transfer_progress(id, TransferProgress::Finished(cause)),
+            Some(TransferProgress::Recalling(cause)) => {
+                self.set_transfer_progress(id, TransferProgress::Finished(cause))
+            }
             Some(TransferProgress::Ringing) => {
                 self.release_transferor(id);
                 let call = self.state.calls.get(&id);

@@ -231,7 +231,8 @@ impl Engine {
         let Some((leg, segment)) = last.map(|last| (last.leg, last.period.clone())) else {
             return false;
         };
-        let is_ringing = |leg: &&mut LegRow| leg.is_live() && leg.desired == DesiredLegState::Alert && !leg.is_monitor();
+        let is_ringing =
+            |leg: &&mut LegRow| leg.is_live() && leg.desired == DesiredLegState::Alert && !leg.is_monitor();
         for leg in call.legs.iter_mut().skip(1).filter(is_ringing) {
             leg.desired = DesiredLegState::End(Cause::NO_ANSWER);
         }

@@ -90,8 +90,13 @@ impl Engine {
     }
 
     pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
-        let hit =
-            LimitHit { at: self.state.meta.now, call: outgoing.call, to: outgoing.to.clone(), limit, was_cut_off: false };
+        let hit = LimitHit {
+            at: self.state.meta.now,
+            call: outgoing.call,
+            to: outgoing.to.clone(),
+            limit,
+            was_cut_off: false,
+        };
         self.report_limit_hit((outgoing.tenant.clone(), payer), hit);
     }
 
@@ -314,8 +319,9 @@ impl Engine {
             .filter(|call| call.tenant == site.tenant && !call.is_over() && call.emergency.is_none());
         let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
         // A leg without a target is inbound.
-        let legs = legs
-            .filter(|(_, leg)| leg.is_live() && leg.target.is_some() && !matches!(leg.desired, DesiredLegState::End(_)));
+        let legs = legs.filter(|(_, leg)| {
+            leg.is_live() && leg.target.is_some() && !matches!(leg.desired, DesiredLegState::End(_))
+        });
         let outbound = legs.filter_map(|(call, leg)| {
             let LegRole::Trunk(trunk, number) = leg.transport_role() else {
                 return None;

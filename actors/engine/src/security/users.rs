@@ -24,7 +24,10 @@ impl Engine {
     /// A team lead's team whose name was reused after the grant.
     pub fn lapsed_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
         let ownership_history = self.ownership_history(&user.access.tenant);
-        user.access.teams.iter().find(|team| !ownership_history.is_same_entity(NameKind::Team, team.as_str(), user.grant_id()))
+        user.access
+            .teams
+            .iter()
+            .find(|team| !ownership_history.is_same_entity(NameKind::Team, team.as_str(), user.grant_id()))
     }
 
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
@@ -332,7 +335,8 @@ impl Engine {
 
     /// Returns the revoked tokens and sessions.
     pub(crate) fn revoke_extension_tokens(&mut self, tenant: &TenantId, extension: &Extension) -> Vec<TokenRow> {
-        let is_for_extension = |row: &&TokenRow| row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension);
+        let is_for_extension =
+            |row: &&TokenRow| row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension);
         let tokens: Vec<TokenRow> = self.state.tokens.values().filter(is_for_extension).cloned().collect();
         for row in &tokens {
             self.revoke_token(row.id);

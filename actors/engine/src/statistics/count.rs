@@ -13,8 +13,8 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::transfer::HandlingPeriod;
 use strowger_model::statistics::counted::{CountedEvent, CountedOutcome};
+use strowger_model::statistics::counters::{StatsCounters, StatsEvent, StatsRow, Subject, interval_start};
 use strowger_model::statistics::per_client::QueueOwners;
-use strowger_model::statistics::counters::{StatsEvent, StatsCounters, StatsRow, Subject, interval_start};
 use strowger_model::time::TimeMs;
 use strowger_state::statistics::count::{spans, staffed_time_event};
 
@@ -125,8 +125,9 @@ impl Engine {
                     // Listings enumerate subjects by these rows.
                     self.stats_row_mut(&subject);
                 }
-                let client_subject = self
-                    .stored_client_subject(&subject, |owners| owners.owner_index_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref()));
+                let client_subject = self.stored_client_subject(&subject, |owners| {
+                    owners.owner_index_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref())
+                });
                 for subject in client_subject.into_iter().chain([subject]) {
                     self.count_outcome_at(subject, cdr.ended_at, &outcome.name, change);
                 }
@@ -136,7 +137,12 @@ impl Engine {
 
     /// Counts how a caller left the queue after `wait_ms`. Returns the event, so that it can also be counted for the
     /// answering agent.
-    pub(crate) fn count_departure(&mut self, key: &TenantKey<QueueName>, wait_ms: u64, disposition: Disposition) -> StatsEvent {
+    pub(crate) fn count_departure(
+        &mut self,
+        key: &TenantKey<QueueName>,
+        wait_ms: u64,
+        disposition: Disposition,
+    ) -> StatsEvent {
         let spec = self.queue_spec(key);
         let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
         let short_ms = spec.map_or(limits::SHORT_ABANDON_MS, |spec| spec.short_abandon_ms);
@@ -281,7 +287,9 @@ impl Engine {
         let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
         let row = self.state.stats.get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
         let categories = row.map(|row| &row.counters.pauses);
-        let fits = categories.is_none_or(|categories| categories.contains_key(reason) || categories.len() < limits::PAUSE_REASONS_COUNTED);
+        let fits = categories.is_none_or(|categories| {
+            categories.contains_key(reason) || categories.len() < limits::PAUSE_REASONS_COUNTED
+        });
         let name = match reason {
             _ if site.pause(reason).is_some() => reason,
             _ if reason.starts_with(MISSED_REASON_PREFIX) => MISSED_REASON_PREFIX.trim_end(),
@@ -293,8 +301,10 @@ impl Engine {
 
     /// Counts an event for the client of a call, unless a queue has counted it.
     pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &CountedEvent) {
-        let is_outside_queues =
-            matches!(counted.event, StatsEvent::Outbound { .. } | StatsEvent::OutboundWrapUpTime(_) | StatsEvent::Ivr { .. });
+        let is_outside_queues = matches!(
+            counted.event,
+            StatsEvent::Outbound { .. } | StatsEvent::OutboundWrapUpTime(_) | StatsEvent::Ivr { .. }
+        );
         if let Some(client) = cdr.client.clone().filter(|_| is_outside_queues) {
             self.count((cdr.tenant.clone(), Subject::Client(client)), counted.at, counted.event);
         }
@@ -316,7 +326,13 @@ impl Engine {
         self.count_queue(&tenant, &queue, StatsEvent::WaitEstimate { waited_ms, error_ms });
     }
 
-    pub(crate) fn attach_stats_event(&mut self, id: CallId, queue: Option<&QueueName>, agent: Option<&AgentId>, event: StatsEvent) {
+    pub(crate) fn attach_stats_event(
+        &mut self,
+        id: CallId,
+        queue: Option<&QueueName>,
+        agent: Option<&AgentId>,
+        event: StatsEvent,
+    ) {
         let at = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
@@ -338,7 +354,8 @@ impl Engine {
         if is_live {
             return self.attach_stats_event(call, queue, Some(&key.1), event);
         }
-        let wrapped = CountedEvent { at: self.state.meta.now, queue: queue.cloned(), agent: Some(key.1.clone()), event };
+        let wrapped =
+            CountedEvent { at: self.state.meta.now, queue: queue.cloned(), agent: Some(key.1.clone()), event };
         self.state.batch.finished_wrap_ups.push((call, wrapped));
     }
 

@@ -86,7 +86,8 @@ impl Engine {
         let reached = std::mem::take(&mut run.canaries).into_iter().filter(|choice| choice.is_reached);
         for CanaryChoice { mark, .. } in reached {
             let call = self.state.calls.get_mut(&id);
-            let Some(call) = call.filter(|call| call.canaries.iter().all(|canary_mark| canary_mark.name != mark.name)) else {
+            let Some(call) = call.filter(|call| call.canaries.iter().all(|canary_mark| canary_mark.name != mark.name))
+            else {
                 continue;
             };
             if mark.run.is_some()
@@ -148,7 +149,9 @@ impl Engine {
     /// The partial sample from the candidate's other active calls.
     fn active_sample(&self, goal: &Goal, site: &Site, run: Option<u64>, ended: CallId) -> Sample {
         let is_active_candidate = |call: &&CallRow| {
-            call.id != ended && !call.is_cdr_written && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)
+            call.id != ended
+                && !call.is_cdr_written
+                && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)
         };
         let samples = self.state.calls.values().filter(is_active_candidate).map(|call| match goal.metric {
             Metric::Abandonment => Sample { misses: 0, size: 1 },

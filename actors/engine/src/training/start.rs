@@ -28,13 +28,16 @@ impl Engine {
             return Err(rejection("has record = \"never\", and training calls are recorded"));
         }
         let current = row.filter(|row| row.signed_in).and_then(|row| row.extension.clone());
-        let extension =
-            current.or_else(|| spec.extension.clone()).ok_or_else(|| rejection("must sign in at an extension first"))?;
+        let extension = current
+            .or_else(|| spec.extension.clone())
+            .ok_or_else(|| rejection("must sign in at an extension first"))?;
         let station = (tenant.clone(), extension.clone());
         if self.signed_in_at(&station).is_some_and(|other| other != agent) {
             return Err(rejection("must sign in first: another agent is using the extension"));
         }
-        if self.state.extension_calls.contains_key(&station) || row.is_some_and(|row| row.activity != AgentActivity::Idle) {
+        if self.state.extension_calls.contains_key(&station)
+            || row.is_some_and(|row| row.activity != AgentActivity::Idle)
+        {
             return Err(rejection("is on a call or in wrap-up"));
         }
         let fields = [("agent", Value::from(agent.as_str())), ("scenario", scenario.as_str().into())];

@@ -39,7 +39,11 @@ impl Engine {
             && writer.rows.get(Table::Recording, &key).is_some()
             && writer.rows.get(Table::Transcript, &key).is_none()
         {
-            store_transcript(writer, &mut TranscriptRow { recording: recording.id, ..TranscriptRow::default() }, endpoint);
+            store_transcript(
+                writer,
+                &mut TranscriptRow { recording: recording.id, ..TranscriptRow::default() },
+                endpoint,
+            );
         }
     }
 

@@ -194,7 +194,8 @@ impl Engine {
             (None, None) => self.dialled_number(&site, call),
         };
         // The route to an external agent or group member does not depend on the caller.
-        let extension = routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
+        let extension =
+            routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
         let Some((rule, number)) = outbound_route_for(&site, extension, &to) else {
             return Err(DialOutError::Exhausted);
         };

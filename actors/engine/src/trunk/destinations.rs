@@ -54,7 +54,8 @@ impl Engine {
         let since = health.filter(|health| health.reach == TrunkReachability::Up);
         let since = since.map_or(now, |health| health.since);
         let failed_at = health.map_or(now, |health| health.failed_at);
-        let fresh = Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked: by_probe };
+        let fresh =
+            Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked: by_probe };
         let row = self.trunk_row_mut(trunk);
         row.destinations.insert(destination.to_owned(), fresh);
         if was_down {
@@ -129,7 +130,8 @@ impl Engine {
         };
         let has_obsolete = |row: &TrunkRow| {
             let mut destinations = row.destinations.iter();
-            row.tenant == site.tenant && destinations.any(|(destination, health)| !is_current(&row.name, destination, health))
+            row.tenant == site.tenant
+                && destinations.any(|(destination, health)| !is_current(&row.name, destination, health))
         };
         for row in self.state.trunks.iter_mut_if(has_obsolete) {
             let TrunkRow { name, destinations, .. } = row;
@@ -142,6 +144,7 @@ impl Engine {
         let spec = self.trunk_spec(trunk);
         let row = self.state.trunks.get(trunk);
         let registration = row.and_then(|row| row.registration.as_ref());
-        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register) && registration.is_some_and(|registration| !registration.is_up)
+        spec.is_some_and(|spec| spec.auth == TrunkAuth::Register)
+            && registration.is_some_and(|registration| !registration.is_up)
     }
 }

@@ -18,8 +18,8 @@ impl Engine {
     pub(crate) fn update_trunk_registration(&mut self, report: RegistrarReport) -> Reply {
         let key = (report.tenant, report.trunk);
         let address = self.state.addresses.get(&report.address);
-        let is_current =
-            address.is_some_and(|row| row.epoch == report.epoch) && self.registration_address(&key) == Some(report.address);
+        let is_current = address.is_some_and(|row| row.epoch == report.epoch)
+            && self.registration_address(&key) == Some(report.address);
         if !is_current {
             return Reply::Refused(Rejection::Stale);
         }

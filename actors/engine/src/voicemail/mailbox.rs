@@ -80,7 +80,8 @@ impl Engine {
     fn has_mailbox_capacity(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
         let extension = self.personal_extension(&key.0, from);
         let is_from_extension = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == extension;
-        let is_within_quota = extension.is_none() || self.usage_percent(key, is_from_extension) < limits::EXTENSION_MESSAGES_PERCENT;
+        let is_within_quota =
+            extension.is_none() || self.usage_percent(key, is_from_extension) < limits::EXTENSION_MESSAGES_PERCENT;
         is_within_quota && self.usage_percent(key, |_| true) < 100
     }
 
@@ -369,8 +370,9 @@ impl Engine {
         let ownership_history = self.ownership_history(&site.tenant);
         let is_restorable = |row: &VoicemailRow| {
             let existed = row.removal.is_some_and(|removal| {
-                let resumes =
-                    |kind| ownership_history.resumes(kind, row.mailbox.as_str(), removal.version - 1, |period| period.custody);
+                let resumes = |kind| {
+                    ownership_history.resumes(kind, row.mailbox.as_str(), removal.version - 1, |period| period.custody)
+                };
                 version < removal.version && resumes(NameKind::Extension) && resumes(NameKind::Queue)
             });
             existed && row.tenant == site.tenant && has_owner(site, row)

@@ -177,7 +177,10 @@ impl AgentRow {
 
     /// The agent's configured queues, then the temporarily assigned ones.
     pub fn queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
-        let assigned = self.temporary_assignments.keys().filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
+        let assigned = self
+            .temporary_assignments
+            .keys()
+            .filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
         spec.into_iter().flat_map(|spec| &spec.queues).chain(assigned)
     }
 

@@ -181,7 +181,8 @@ impl Dispatch {
 
     fn add_site(&mut self, site: &Site, agents: &BTreeMap<TenantScoped<AgentId>, AgentRow>) {
         let rows = agents.values().filter(|row| row.tenant == site.tenant);
-        let temporary_assignments: BTreeSet<_> = rows.flat_map(|row| row.temporary_assignments.keys().map(move |queue| (&row.id, queue))).collect();
+        let temporary_assignments: BTreeSet<_> =
+            rows.flat_map(|row| row.temporary_assignments.keys().map(move |queue| (&row.id, queue))).collect();
         let candidates = Candidates::new(site, &temporary_assignments);
         for (name, spec) in &site.queues {
             let candidates = candidates.for_queue(name, &spec.relax);
@@ -212,7 +213,8 @@ impl Dispatch {
     fn count_shared_agents(&mut self) {
         for pools in self.by_agent.values() {
             let is_first_step = |id: &&PoolId| self.pools.get(**id).is_some_and(|pool| pool.step == 0);
-            let queue_pools: Vec<PoolId> = pools.iter().filter(is_first_step).take(limits::COMPETING_QUEUES_PER_AGENT).copied().collect();
+            let queue_pools: Vec<PoolId> =
+                pools.iter().filter(is_first_step).take(limits::COMPETING_QUEUES_PER_AGENT).copied().collect();
             for pool in &queue_pools {
                 for other in queue_pools.iter().filter(|other| *other != pool) {
                     let shared = self.shared_agents.entry(*pool).or_default();

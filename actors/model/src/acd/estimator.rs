@@ -137,7 +137,12 @@ mod tests {
 
     /// A caller at `position` with no competing queues, `agents` working and none ready.
     fn wait_inputs(estimator: &WaitEstimator, position: u64, agents: u64) -> WaitInputs {
-        WaitInputs { position_milli: position * 1_000, work_ms: position * estimator.mean_service_ms().unwrap_or(0), agents, ready: 0 }
+        WaitInputs {
+            position_milli: position * 1_000,
+            work_ms: position * estimator.mean_service_ms().unwrap_or(0),
+            agents,
+            ready: 0,
+        }
     }
 
     #[test]

@@ -126,7 +126,9 @@ impl RoutingExplanation {
         truncate_to_budget(&mut self.winners, &mut budget, |agent| agent.as_str().len() + WINNER_BYTES);
         let mut candidate_budget = budget / 2;
         let allotted = candidate_budget;
-        truncate_to_budget(&mut self.candidates, &mut candidate_budget, |agent| agent.agent.as_str().len() + CANDIDATE_BYTES);
+        truncate_to_budget(&mut self.candidates, &mut candidate_budget, |agent| {
+            agent.agent.as_str().len() + CANDIDATE_BYTES
+        });
         budget -= allotted - candidate_budget;
         truncate_to_budget(&mut self.excluded, &mut budget, |(agent, _)| agent.as_str().len() + EXCLUDED_BYTES);
     }
@@ -187,7 +189,12 @@ mod tests {
                     })
                     .collect(),
                 excluded: (0..64).map(|n| (name(n), Exclusion::State(AgentState::NoPhone))).collect(),
-                counts: CandidateCounts { candidates: u32::MAX, members: u32::MAX, working: u32::MAX, unskilled: u32::MAX },
+                counts: CandidateCounts {
+                    candidates: u32::MAX,
+                    members: u32::MAX,
+                    working: u32::MAX,
+                    unskilled: u32::MAX,
+                },
             };
             explanation.truncate();
             assert!(!explanation.winners.is_empty());

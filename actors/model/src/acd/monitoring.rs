@@ -177,7 +177,8 @@ impl CallRow {
     /// True for a party that called a queue, in this call or an earlier call of the same leg.
     pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
         let mut periods = self.transferred_periods();
-        let has_queued = self.queue_entry.is_some() || !self.exits.is_empty() || periods.any(|period| period.queue.is_some());
+        let has_queued =
+            self.queue_entry.is_some() || !self.exits.is_empty() || periods.any(|period| period.queue.is_some());
         leg.was_queue_caller || leg.role == LegRole::Caller && has_queued
     }
 

@@ -290,7 +290,8 @@ impl CdrRow {
     /// True if a click-to-dial extension did not answer, or an agent skipped a preview. The other party was never
     /// dialled.
     pub fn is_unanswered_originate(&self) -> bool {
-        let is_originator = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(extension) if extension.as_str() == self.from);
+        let is_originator =
+            |leg: &LegRow| matches!(&leg.role, LegRole::Extension(extension) if extension.as_str() == self.from);
         let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
         is_skipped || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_originator)
     }
@@ -315,7 +316,8 @@ impl CdrRow {
     /// The outbound trunk that answered, or else the last one tried. `None` if an internal party answered while
     /// external phones only rang.
     pub fn outbound_trunk(&self) -> Option<&TrunkName> {
-        let legs = self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.answered_late);
+        let legs =
+            self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.answered_late);
         let legs = legs.filter_map(|leg| Some((leg.answered_at, leg.role.trunk()?.0)));
         let last = legs.max_by_key(|(answered_at, _)| *answered_at);
         let is_answered = self.disposition == Disposition::Answered;
@@ -356,7 +358,8 @@ impl CdrRow {
     }
 
     pub fn uses_trunk(&self, name: &str) -> bool {
-        let is_on_trunk = |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(trunk, _) if trunk.as_str() == name);
+        let is_on_trunk =
+            |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(trunk, _) if trunk.as_str() == name);
         self.legs.iter().any(is_on_trunk) || self.trunk.as_ref().is_some_and(|trunk| trunk.as_str() == name)
     }
 
@@ -381,7 +384,8 @@ impl CdrRow {
         // An agent who repeats the whole call's outcome only confirms it, unless the agent joined later.
         if let Some(call_outcome) = outcomes.iter().copied().find(|outcome| outcome.credited_to.is_some()) {
             let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, call_outcome.at);
-            outcomes.retain(|outcome| outcome.name != call_outcome.name || !outcome.agent.as_ref().is_some_and(is_covered));
+            outcomes
+                .retain(|outcome| outcome.name != call_outcome.name || !outcome.agent.as_ref().is_some_and(is_covered));
         }
         outcomes
     }

@@ -55,8 +55,7 @@ pub fn is_private(name: &str) -> bool {
 pub const NAME_BYTES: usize = 64;
 
 pub fn is_valid_name(name: &str) -> bool {
-    (1..=NAME_BYTES).contains(&name.len())
-        && name.chars().all(|c| c.is_alphanumeric() || "_-.()".contains(c))
+    (1..=NAME_BYTES).contains(&name.len()) && name.chars().all(|c| c.is_alphanumeric() || "_-.()".contains(c))
 }
 
 /// Whether only the carrier or the IVR may set a variable.

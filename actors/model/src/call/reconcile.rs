@@ -178,14 +178,16 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
         });
     // Once the caller has hung up, ring no more phones while that is being committed.
     let caller = row.caller().filter(|leg| row.is_served_leg(leg));
-    let has_caller_left = caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|local| local.phase == LegPhase::Gone);
+    let has_caller_left =
+        caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|local| local.phase == LegPhase::Gone);
     for leg in &row.legs {
         let local = observed.legs.get(&leg.id).cloned().unwrap_or_default();
         let step = leg_step(row, leg, &local, (is_ringing, observed.early.is_some()));
         // A transferor that is being released must first get the transfer's final report.
         let ends = matches!(step, Some(Effect::End(..)));
-        let report =
-            row.transfer_report_for(leg.id).filter(|report| local.phase == LegPhase::Up && local.last_transfer_report != Some(*report));
+        let report = row
+            .transfer_report_for(leg.id)
+            .filter(|report| local.phase == LegPhase::Up && local.last_transfer_report != Some(*report));
         let report = report.map(|report| Effect::ReportTransfer(leg.id, report));
         effects.extend(report.clone().filter(|_| ends));
         let defers_invite = matches!(step, Some(Effect::Invite(_))) && (has_caller_left || !can_send);
@@ -205,7 +207,12 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
 
 /// The next signalling effect for a leg. `is_ringing` is true if any far end rings, and `has_early_media` if one sends
 /// early media.
-fn leg_step(row: &CallRow, leg: &LegRow, local: &LegObserved, (is_ringing, has_early_media): (bool, bool)) -> Option<Effect> {
+fn leg_step(
+    row: &CallRow,
+    leg: &LegRow,
+    local: &LegObserved,
+    (is_ringing, has_early_media): (bool, bool),
+) -> Option<Effect> {
     // The role does not give the direction: we dial a callback's caller, and a party that picks up a call dials us.
     let incoming = leg.target.is_none();
     // It came from another node or another call.
@@ -240,7 +247,9 @@ fn leg_step(row: &CallRow, leg: &LegRow, local: &LegObserved, (is_ringing, has_e
             Some(Effect::Alert(leg.id))
         }
         // Early media has started after we sent 180.
-        (DesiredLegState::Alert, LegPhase::Alerting) if incoming && has_early_media && !local.sent_early_media && row.is_ringing() => {
+        (DesiredLegState::Alert, LegPhase::Alerting)
+            if incoming && has_early_media && !local.sent_early_media && row.is_ringing() =>
+        {
             Some(Effect::Alert(leg.id))
         }
         (DesiredLegState::Answer, LegPhase::Fresh | LegPhase::Alerting)

@@ -168,10 +168,12 @@ impl CallRow {
         let rung_for = consulting.map(|leg| &leg.role).or(caller);
         let is_ringing = |leg: &&LegRow| {
             let is_rung = leg.target.is_some() && !leg.is_monitor();
-            is_rung && leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert || leg.is_confirming()
+            is_rung && leg.observed == ObservedLegState::Fresh && leg.desired == DesiredLegState::Alert
+                || leg.is_confirming()
         };
         for leg in self.legs.iter().filter(is_ringing) {
-            let is_listed = current.iter().any(|current| current.kind == SegmentKind::Ring && *current.party == leg.role);
+            let is_listed =
+                current.iter().any(|current| current.kind == SegmentKind::Ring && *current.party == leg.role);
             if !is_listed {
                 current.push(ActiveSegment {
                     kind: SegmentKind::Ring,
@@ -244,7 +246,8 @@ fn evict_if_full(segments: &mut Vec<Segment>) {
     if segments.len() < limits::SEGMENTS_PER_CALL {
         return;
     }
-    let is_evictable = |segment: &Segment| segment.to.is_some() && matches!(segment.kind, SegmentKind::Ring | SegmentKind::Hold);
+    let is_evictable =
+        |segment: &Segment| segment.to.is_some() && matches!(segment.kind, SegmentKind::Ring | SegmentKind::Hold);
     let oldest = segments.iter().position(is_evictable).unwrap_or(0);
     segments.remove(oldest);
 }

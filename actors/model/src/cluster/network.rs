@@ -87,7 +87,8 @@ impl<'a> HostSubnets<'a> {
             let is_separate = |other: &IpAddr| {
                 let other_hosts = self.subnet(*other).filter(|other_hosts| *other_hosts != subnet);
                 let other_hosts = other_hosts.and_then(|other_hosts| hosts.get(&other_hosts));
-                other.is_ipv4() == address.is_ipv4() && other_hosts.is_some_and(|other_hosts| !other_hosts.is_disjoint(serving))
+                other.is_ipv4() == address.is_ipv4()
+                    && other_hosts.is_some_and(|other_hosts| !other_hosts.is_disjoint(serving))
             };
             match networks.iter_mut().find(|addresses| !addresses.iter().any(is_separate)) {
                 Some(network) => network.push(*address),

@@ -140,7 +140,8 @@ impl<'a> Placement<'a> {
     fn handicap(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
         let is_barred = |follower: &&AddressRow| {
             self.weighs_groups
-                && (follower.barred.contains_key(&node.id) || (follower.membership.is_some() && self.is_off_link(follower, node)))
+                && (follower.barred.contains_key(&node.id)
+                    || (follower.membership.is_some() && self.is_off_link(follower, node)))
         };
         (self.is_off_link(row, node), self.followers(row.address).filter(is_barred).count())
     }

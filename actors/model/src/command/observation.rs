@@ -210,7 +210,14 @@ pub enum Observation {
 impl Observation {
     /// A leg end for which only the cause is known.
     pub fn leg_ended(leg: LegId, cause: Cause) -> Self {
-        Self::LegEnded { leg, sip_call_id: String::new(), cause, forward: Vec::new(), failed_address: None, quality: None }
+        Self::LegEnded {
+            leg,
+            sip_call_id: String::new(),
+            cause,
+            forward: Vec::new(),
+            failed_address: None,
+            quality: None,
+        }
     }
 
     pub fn leg(&self) -> LegId {

@@ -11,9 +11,9 @@ impl Command {
     pub fn is_deferrable(&self) -> bool {
         match self {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
-            Self::CallObserved { observations, .. } => observations
-                .iter()
-                .all(|observation| matches!(observation, Observation::LegEnded { .. } | Observation::DigitsEntered { .. })),
+            Self::CallObserved { observations, .. } => observations.iter().all(|observation| {
+                matches!(observation, Observation::LegEnded { .. } | Observation::DigitsEntered { .. })
+            }),
             _ => false,
         }
     }

@@ -71,7 +71,8 @@ pub struct FailedRecipient {
 impl FailedRecipient {
     /// The message's error text, listing each failed recipient.
     pub fn summary(failed: &[Self]) -> String {
-        let entries: Vec<String> = failed.iter().map(|recipient| format!("{} ({})", recipient.address, recipient.error)).collect();
+        let entries: Vec<String> =
+            failed.iter().map(|recipient| format!("{} ({})", recipient.address, recipient.error)).collect();
         format!("not delivered to {}", entries.join(", "))
     }
 }

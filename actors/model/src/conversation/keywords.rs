@@ -74,7 +74,8 @@ pub fn is_ambiguous_stop(text: &str) -> bool {
 pub fn awaits_answer(rows: &dyn RowsRead, row: &ConversationRow) -> bool {
     let outbound = participants::recent(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
     // The survey follows the agent's last text.
-    outbound.skip(usize::from(row.survey_pending))
+    outbound
+        .skip(usize::from(row.survey_pending))
         .take_while(|message| matches!(message.sender, MessageSender::Agent(_)))
         .any(|message| row.closed().is_none() || has_question(&message.content.text))
 }

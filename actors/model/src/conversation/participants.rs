@@ -64,7 +64,8 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
 /// The customer, and the senders and recipients of recent messages.
 pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     let participants = recent(rows, row).flat_map(|message| envelope_addresses(envelope_of(row, &message)));
-    let mut all: Vec<String> = participants.chain([row.party.address.clone()]).map(|address| address.to_lowercase()).collect();
+    let mut all: Vec<String> =
+        participants.chain([row.party.address.clone()]).map(|address| address.to_lowercase()).collect();
     all.sort();
     all.dedup();
     all
@@ -168,7 +169,8 @@ fn external_addresses(site: &Site, row: &ConversationRow, message: &Message) -> 
         && let Some((_, domain)) = site.accounts.get(&row.account).and_then(|spec| spec.email.address.rsplit_once('@'))
     {
         // It arrived through an alias that the site does not list.
-        let is_foreign = |address: &String| address.rsplit_once('@').is_none_or(|(_, other)| !is_same_address(domain, other));
+        let is_foreign =
+            |address: &String| address.rsplit_once('@').is_none_or(|(_, other)| !is_same_address(domain, other));
         envelope.to.retain(is_foreign);
         envelope.cc.retain(is_foreign);
     }

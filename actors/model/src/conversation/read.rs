@@ -74,7 +74,8 @@ pub fn messages(rows: &(impl RowsRead + ?Sized), id: InteractionId, after: u32, 
 
 /// Set-aside, failed and unknown messages, newest conversation first.
 pub fn problems(rows: &(impl RowsRead + ?Sized), after: Option<MessageId>, limit: usize) -> Vec<MessageId> {
-    let page = rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem_index_key).as_deref(), limit);
+    let page =
+        rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem_index_key).as_deref(), limit);
     page.iter().filter_map(|(_, value)| decode_row(value)).collect()
 }
 

@@ -225,10 +225,7 @@ fn is_contact_line(line: &str) -> bool {
     let is_prose = |word: &str| match word.starts_with(char::is_lowercase) {
         true => !word.contains(['@', ':']) && !word.starts_with("www.") && !is_one_of(word, PARTICLES),
         // Chinese has no capitals, so only length distinguishes a name from a sentence.
-        false => {
-            word.chars().filter(|c| ('一'..='鿿').contains(c)).count() > 3
-                && !contains_any(word, "公司|经理|：")
-        }
+        false => word.chars().filter(|c| ('一'..='鿿').contains(c)).count() > 3 && !contains_any(word, "公司|经理|："),
     };
     !line.split_whitespace().any(is_prose)
 }

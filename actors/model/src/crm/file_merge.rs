@@ -57,7 +57,12 @@ impl FileColumns<'_> {
     }
 
     /// The columns in which `incoming` overrides `current`. Updates `hashes` to the incoming values.
-    fn overriding_columns(self, incoming: &ColumnValues, current: &ColumnValues, hashes: &mut ColumnHashes) -> BTreeSet<String> {
+    fn overriding_columns(
+        self,
+        incoming: &ColumnValues,
+        current: &ColumnValues,
+        hashes: &mut ColumnHashes,
+    ) -> BTreeSet<String> {
         let mut columns = BTreeSet::new();
         for name in self.names.iter().filter(|name| name.as_str() != "id") {
             let (text, key) = (value_of(incoming, name), format!("{COLUMN_PREFIX}{name}"));

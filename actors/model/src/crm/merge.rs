@@ -136,7 +136,11 @@ pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
     let mut conflicts = Vec::new();
     let mut record_conflict = |name: &str, kept: &str, discarded: &str| {
         if !kept.is_empty() && !discarded.is_empty() && kept != discarded {
-            conflicts.push(MergeFieldConflict { name: name.to_owned(), kept: kept.to_owned(), discarded: discarded.to_owned() });
+            conflicts.push(MergeFieldConflict {
+                name: name.to_owned(),
+                kept: kept.to_owned(),
+                discarded: discarded.to_owned(),
+            });
         }
     };
     let built_in = target.built_in_fields().into_iter().zip(source.built_in_fields());
@@ -223,7 +227,8 @@ mod tests {
         let tags = merged.profile.tags.iter().map(String::as_str);
         assert_eq!(tags.collect::<Vec<_>>(), ["A", "B"]);
         let conflicts = merged.conflicts.iter();
-        let conflicts = conflicts.map(|conflict| (conflict.name.as_str(), conflict.kept.as_str(), conflict.discarded.as_str()));
+        let conflicts =
+            conflicts.map(|conflict| (conflict.name.as_str(), conflict.kept.as_str(), conflict.discarded.as_str()));
         let expected = [("name", "Name B", "Name A"), ("city", "Berlin", "Bonn")];
         assert_eq!(conflicts.collect::<Vec<_>>(), expected);
     }

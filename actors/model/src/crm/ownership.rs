@@ -38,8 +38,7 @@ pub struct SubjectScope {
 /// A customer's own addresses: those in fields such as `email` or `work_email`, but not `dealer_email`.
 pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
     let is_own = |name: &str| {
-        let letters =
-            name.to_ascii_lowercase().replace(|c: char| c.is_ascii() && !c.is_ascii_alphabetic(), "");
+        let letters = name.to_ascii_lowercase().replace(|c: char| c.is_ascii() && !c.is_ascii_alphabetic(), "");
         ["mail", "courriel", "correo", "邮"].iter().any(|word| letters.contains(word))
             && OWN_EMAIL_WORDS.split(' ').fold(letters, |rest, word| rest.replace(word, "")).is_empty()
     };

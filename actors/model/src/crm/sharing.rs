@@ -32,7 +32,8 @@ pub fn unambiguous_clients(
     let others: Vec<&Customer> = candidates
         .iter()
         .filter(|other| {
-            other.profile.id != customer.profile.id && own_addresses(&other.profile).iter().any(|owned| owned == address)
+            other.profile.id != customer.profile.id
+                && own_addresses(&other.profile).iter().any(|owned| owned == address)
         })
         .collect();
     // An index lookup stops at this limit, so there may be more owners.
@@ -98,10 +99,15 @@ impl DataSubject {
     }
 
     /// True for a shared number that identifies the subject in a call with this customer and client.
-    pub(crate) fn matches_shared_number(&self, number: &str, customer: Option<&CustomerId>, client: Option<&ClientName>) -> bool {
+    pub(crate) fn matches_shared_number(
+        &self,
+        number: &str,
+        customer: Option<&CustomerId>,
+        client: Option<&ClientName>,
+    ) -> bool {
         (customer.is_none() || !self.is_unlinked())
-            && self
-                .attributable_addresses()
-                .any(|address| !address.contains('@') && is_same_number(address, number) && !self.is_ambiguous(address, client))
+            && self.attributable_addresses().any(|address| {
+                !address.contains('@') && is_same_number(address, number) && !self.is_ambiguous(address, client)
+            })
     }
 }

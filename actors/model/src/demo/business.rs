@@ -59,7 +59,12 @@ impl SyntheticDetails {
         cdr.data.extend(self.data);
         if let Some(session) = self.ivr {
             let contained = cdr.disposition == Disposition::SelfService;
-            cdr.counted.push(CountedEvent { at: cdr.ended_at, queue: None, agent: None, event: StatsEvent::Ivr { contained } });
+            cdr.counted.push(CountedEvent {
+                at: cdr.ended_at,
+                queue: None,
+                agent: None,
+                event: StatsEvent::Ivr { contained },
+            });
             cdr.started_at = session.from.min(cdr.started_at);
             cdr.menus.push(session);
         }

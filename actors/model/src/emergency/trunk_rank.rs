@@ -24,7 +24,13 @@ pub enum TrunkRank {
 
 impl Site {
     /// The rank of a trunk for a call to the emergency number `number`.
-    pub fn emergency_rank(&self, trunk: &TrunkName, caller: Option<&Extension>, dialled: &str, number: &str) -> TrunkRank {
+    pub fn emergency_rank(
+        &self,
+        trunk: &TrunkName,
+        caller: Option<&Extension>,
+        dialled: &str,
+        number: &str,
+    ) -> TrunkRank {
         let position = |route: &RouteSpec| route.trunks.iter().position(|entry| entry.value == *trunk);
         let uses = |route: &&RouteSpec| position(route).is_some();
         let is_internal = |route: &RouteSpec| self.is_extension_range(route, number);

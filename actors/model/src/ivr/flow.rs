@@ -367,7 +367,11 @@ impl ScriptRun {
                     }
                     _ => false,
                 };
-                if is_accepted { self.advance(site, is_open) } else { self.retry_or_fall_back(collect.tries, &collect.otherwise, site, is_open) }
+                if is_accepted {
+                    self.advance(site, is_open)
+                } else {
+                    self.retry_or_fall_back(collect.tries, &collect.otherwise, site, is_open)
+                }
             }
             Some(Position::Step(FlowStep::Lookup(step))) => match self.apply_lookup_result(site, step, answer) {
                 Some(target) => self.go_to(target, Trigger::Automatic, site, is_open),

@@ -63,8 +63,7 @@ fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
 
 /// Converts each word to keypad digits.
 fn keypad_words(text: &str) -> Vec<String> {
-    let digit =
-        |c: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(c).then_some(digit));
+    let digit = |c: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(c).then_some(digit));
     text.split([' ', '-', '.', '_'])
         .map(|word| spelling(word).chars().filter_map(digit).collect::<String>())
         .filter(|word| !word.is_empty())

@@ -177,7 +177,9 @@ impl<'t> RuleSet<'t> {
                 let last = self.rules.last().map(|rule| rule.base);
                 let (base, radix) = match head {
                     "" => (last.map_or(0, |last| last.saturating_add(1)), 10),
-                    head => parse_base(head).ok_or_else(|| format!("`{head}` is not a number such as 100 or 1300/100"))?,
+                    head => {
+                        parse_base(head).ok_or_else(|| format!("`{head}` is not a number such as 100 or 1300/100"))?
+                    }
                 };
                 if let Some(last) = last.filter(|last| base <= *last) {
                     return Err(format!("the rule for {base} must come before the rule for {last}"));

@@ -35,10 +35,7 @@ pub enum TextPart {
         audio: Option<BlobId>,
     },
     /// A call variable.
-    Value {
-        name: String,
-        kind: ValueKind,
-    },
+    Value { name: String, kind: ValueKind },
 }
 
 /// A template rendered for one call.

@@ -92,7 +92,9 @@ impl QueueId {
         let name = self.target.as_str();
         match self.kind {
             JobKind::Webhook => site.webhooks.keys().any(|candidate| candidate.as_str() == name),
-            JobKind::Crm => site.crms.iter().any(|(candidate, spec)| candidate.as_str() == name && spec.calls.is_some()),
+            JobKind::Crm => {
+                site.crms.iter().any(|(candidate, spec)| candidate.as_str() == name && spec.calls.is_some())
+            }
             JobKind::Case => site.case_actions().any(|action| action.effect.queue() == *self),
             JobKind::Report => site.reports.keys().any(|candidate| candidate.as_str() == name),
             JobKind::Transcription => site.transcription.contains_key(name),

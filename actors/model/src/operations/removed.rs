@@ -78,13 +78,13 @@ impl RemovedContent {
 
     /// True if the owners' names still refer to the same objects as in site `version`.
     pub fn has_entity_in(&self, ownership_history: &OwnershipHistory, version: u64) -> bool {
-        let resumes = |kind: NameKind, name: &str| ownership_history.resumes(kind, name, version, |period| period.entity_id);
+        let resumes =
+            |kind: NameKind, name: &str| ownership_history.resumes(kind, name, version, |period| period.entity_id);
         let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());
         let grants = |spec: &TokenSpec| {
-            spec.extension
-                .iter()
-                .all(|number| ownership_history.resumes(NameKind::Extension, number.as_str(), version, |period| period.custody))
-                && spec.agent.iter().all(|id| resumes(NameKind::Agent, id.as_str()))
+            spec.extension.iter().all(|number| {
+                ownership_history.resumes(NameKind::Extension, number.as_str(), version, |period| period.custody)
+            }) && spec.agent.iter().all(|id| resumes(NameKind::Agent, id.as_str()))
                 && spec.client.iter().all(|name| resumes(NameKind::Client, name.as_str()))
         };
         match self {

@@ -26,7 +26,8 @@ impl CallRow {
 
     /// The callee of an unattended call, once answered; also a customer waiting for the originating extension.
     pub fn callee(&self) -> Option<&LegRow> {
-        self.caller()
-            .filter(|leg| (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.answered_late)
+        self.caller().filter(|leg| {
+            (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.answered_late
+        })
     }
 }

@@ -38,8 +38,7 @@ fn is_in(list: &str, word: &str) -> bool {
 
 fn has_dnc_phrase(name: &str) -> bool {
     name.to_lowercase().split([',', ';', ':', '(']).any(|clause| {
-        let words: Vec<&str> =
-            clause.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+        let words: Vec<&str> = clause.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
         (0..words.len()).any(|start| {
             let previous = words[..start].iter().rfind(|word| !is_in("on the a", word));
             previous.is_none_or(|word| !is_in(NEGATIONS, word))

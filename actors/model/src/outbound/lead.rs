@@ -262,8 +262,10 @@ impl Task {
             .map(|number| keys::by_number(tenant, number))
             .chain(self.customer.as_ref().map(|id| keys::by_customer(tenant, id)))
             .map(|prefix| (prefix, limits::LEAD_HISTORY));
-        let by_id =
-            self.lead.id_hash.map(|hash| (keys::by_external_id(tenant, &self.campaign, hash), limits::TASKS_SCANNED_PER_CONTACT));
+        let by_id = self
+            .lead
+            .id_hash
+            .map(|hash| (keys::by_external_id(tenant, &self.campaign, hash), limits::TASKS_SCANNED_PER_CONTACT));
         let ids: BTreeSet<TaskId> = by_person
             .chain(by_id)
             .flat_map(|(prefix, limit)| rows.scan(Table::TaskIndex, &prefix, None, limit))

@@ -15,10 +15,7 @@ pub enum IdMatch {
 }
 
 fn words(name: &str) -> BTreeSet<String> {
-    name.split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty())
-        .map(str::to_lowercase)
-        .collect()
+    name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
 }
 
 /// Hashes a full name, ignoring case and word order. A single word is a full name only in CJK scripts.
@@ -35,7 +32,10 @@ fn abbreviates(short: &BTreeSet<String>, long: &BTreeSet<String>) -> bool {
 impl Lead {
     /// The best match of this row with a stored lead's row on any list, disregarding numbers.
     pub fn id_match(&self, stored: &Self) -> IdMatch {
-        let shared = stored.memberships.iter().map(|membership| (membership.id_hash, Some(membership.list), &membership.name, None));
+        let shared = stored
+            .memberships
+            .iter()
+            .map(|membership| (membership.id_hash, Some(membership.list), &membership.name, None));
         shared
             .chain([(stored.id_hash, stored.list, &stored.name, stored.name_hash)])
             .filter(|(id, ..)| id.is_some() && *id == self.id_hash)
@@ -48,8 +48,11 @@ impl Lead {
         let hashes = full_name_hash(&self.name).zip(full_name_hash(name).or(hash));
         let (ours, theirs) = (words(&self.name), words(name));
         // For a deleted name, only the hash can be compared.
-        let is_compatible =
-            if theirs.is_empty() { hashes.is_none() } else { abbreviates(&ours, &theirs) || abbreviates(&theirs, &ours) };
+        let is_compatible = if theirs.is_empty() {
+            hashes.is_none()
+        } else {
+            abbreviates(&ours, &theirs) || abbreviates(&theirs, &ours)
+        };
         if hashes.is_some_and(|(left, right)| left == right) || is_same_list && is_compatible {
             IdMatch::Same
         } else if is_compatible || is_same_list && !ours.is_disjoint(&theirs) {

@@ -143,7 +143,8 @@ impl ResponseCounts {
         let is_full = |(cell, quota): (&String, &u64)| {
             is_in_cell(values, cell) && !response.cells.contains(cell) && self.cells.get(cell).unwrap_or(&0) >= quota
         };
-        (response.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content)) || content.quotas.iter().any(is_full)
+        (response.survey != Some(SurveyStatus::Complete) && self.is_quota_met(content))
+            || content.quotas.iter().any(is_full)
     }
 }
 

@@ -244,7 +244,9 @@ pub fn emergency_service<'s>(site: &'s Site, to: &str) -> Option<&'s str> {
             || stripping_routes.any(|route| route.prefix.get(..route.strip) == Some(prefix))
             || prefix == trunk.as_str() && prefix.starts_with('0')
             || !country.is_empty()
-                && [format!("+{country}"), format!("{international}{country}")].iter().any(|national| national == prefix)
+                && [format!("+{country}"), format!("{international}{country}")]
+                    .iter()
+                    .any(|national| national == prefix)
     })
 }
 

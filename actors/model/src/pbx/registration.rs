@@ -242,8 +242,10 @@ impl RegistrationRow {
 /// The index of the binding to evict for this REGISTER; `None` if all of them came from it.
 fn eviction_candidate(bindings: &[Binding], request: &Register) -> Option<usize> {
     let host = |binding: &Binding| binding.flow.remote.ip();
-    let others =
-        bindings.iter().enumerate().filter(|(_, binding)| binding.call_id != request.call_id || binding.cseq != request.cseq);
+    let others = bindings
+        .iter()
+        .enumerate()
+        .filter(|(_, binding)| binding.call_id != request.call_id || binding.cseq != request.cseq);
     let candidate = others.min_by_key(|(_, binding)| {
         let same_host = bindings.iter().filter(|other| host(other) == host(binding));
         (!binding.is_unresponsive, std::cmp::Reverse(same_host.count()), binding.seen_at)
@@ -294,7 +296,11 @@ mod tests {
     }
 
     /// Applies a REGISTER, and returns the contact reported as displaced.
-    fn register(row: &mut RegistrationRow, request: &Register, now: TimeMs) -> Result<Option<String>, RegisterRejection> {
+    fn register(
+        row: &mut RegistrationRow,
+        request: &Register,
+        now: TimeMs,
+    ) -> Result<Option<String>, RegisterRejection> {
         let result = row.with_register(request, now)?;
         *row = result.row;
         Ok(result.displaced)

@@ -51,7 +51,9 @@ impl ScoreRow {
             scorecard: review.scorecard.clone(),
             reviewer: evaluation.by.clone(),
             grade: evaluation.grade,
-            criteria: criteria.filter_map(|criterion| Some((criterion.name.clone(), criterion.result(&evaluation.answers)?))).collect(),
+            criteria: criteria
+                .filter_map(|criterion| Some((criterion.name.clone(), criterion.result(&evaluation.answers)?)))
+                .collect(),
         })
     }
 

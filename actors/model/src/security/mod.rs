@@ -4,7 +4,7 @@ pub mod access;
 pub mod ban;
 mod calls;
 pub mod extension_route;
-pub mod spending;
 pub mod ownership;
+pub mod spending;
 pub mod usage;
 pub mod user;

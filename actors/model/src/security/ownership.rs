@@ -13,8 +13,8 @@ use strowger_types::named_enum;
 use crate::cluster::clock::ClockReversal;
 use crate::ids::{ClientName, Extension, QueueName};
 use crate::ports::time::OUTAGE_MS_MAX;
-use crate::statistics::per_client::{QueueOwner, QueueOwners};
 use crate::statistics::counters::{StatsCounters, Subject};
+use crate::statistics::per_client::{QueueOwner, QueueOwners};
 use crate::time::TimeMs;
 
 /// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.

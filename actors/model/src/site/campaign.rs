@@ -143,7 +143,9 @@ impl CampaignSpec {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
         let is_member = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
         let is_unrestricted = self.agents.is_empty() && self.queue.is_none();
-        (is_member || is_unrestricted) && self.skills.matches(&agent.skills) && self.dialling_mode != DiallingMode::Agentless
+        (is_member || is_unrestricted)
+            && self.skills.matches(&agent.skills)
+            && self.dialling_mode != DiallingMode::Agentless
     }
 
     /// The calling hours for a number.
@@ -193,7 +195,8 @@ impl Site {
             .iter()
             .filter(|(number, _)| self.client_of_number(number).is_none_or(|owner| Some(owner) == client));
         let best = numbers.min_by_key(|(_, number)| {
-            let is_campaign_queue = matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
+            let is_campaign_queue =
+                matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
             (!is_campaign_queue, !number.public)
         });
         best.map(|(number, _)| number)

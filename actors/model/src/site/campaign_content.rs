@@ -87,7 +87,11 @@ impl ContentSpec {
     pub fn creative_for(&self, variant: Option<&VariantSpec>) -> Creative {
         let overrides = variant.map(|variant| variant.creative.clone()).unwrap_or_default();
         let base = self.creative.clone();
-        Creative { flow: overrides.flow.or(base.flow), text: overrides.text.or(base.text), subject: overrides.subject.or(base.subject) }
+        Creative {
+            flow: overrides.flow.or(base.flow),
+            text: overrides.text.or(base.text),
+            subject: overrides.subject.or(base.subject),
+        }
     }
 
     /// The campaign's flow or text, and those of its variants.

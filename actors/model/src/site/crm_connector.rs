@@ -141,7 +141,8 @@ mod tests {
     fn site() -> Site {
         let mut site = Site::default();
         let all = CrmSpec::default();
-        let acme = CrmSpec { customer_lookup: Some("people".into()), client: Some("acme".into()), ..CrmSpec::default() };
+        let acme =
+            CrmSpec { customer_lookup: Some("people".into()), client: Some("acme".into()), ..CrmSpec::default() };
         let sales = CrmSpec { queues: [QueueName::from("sales")].into(), ..CrmSpec::default() };
         for (name, spec) in [("all", all), ("of-acme", acme), ("of-sales", sales)] {
             site.crms.insert(name.into(), spec);

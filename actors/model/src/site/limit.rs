@@ -189,7 +189,8 @@ impl Site {
     pub fn normalize_number(&self, dialled: &str) -> String {
         // In `+49 (0)30 …` the bracketed trunk prefix is only dialled nationally.
         let cleaned = dialled_digits(&dialled.replace("(0)", ""));
-        let number = if cleaned.starts_with('+') || cleaned.starts_with("00") { cleaned } else { dialled_digits(dialled) };
+        let number =
+            if cleaned.starts_with('+') || cleaned.starts_with("00") { cleaned } else { dialled_digits(dialled) };
         let Numbering { country, trunk_prefix, international_prefix, .. } = &self.numbering;
         let strip = |prefix: &str| {
             let rest = number.strip_prefix(prefix);
@@ -348,7 +349,8 @@ mod tests {
             ("11833", [false, false, true]),
             ("5550", [true, true, true]),
         ] {
-            let found = [&plain, &with_allow_rules, &device].map(|limit| limit.allows_number(&site_rules, number, true));
+            let found =
+                [&plain, &with_allow_rules, &device].map(|limit| limit.allows_number(&site_rules, number, true));
             assert_eq!(found, expected, "{number}");
         }
         // A trunk or client inherits the site-wide rules only if it has an allow rule.

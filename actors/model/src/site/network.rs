@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use super::{LookupSource, Site};
-use crate::ids::{AccountId, CrmSyncName, CrmName, LookupName, WebhookName};
+use crate::ids::{AccountId, CrmName, CrmSyncName, LookupName, WebhookName};
 
 const HTTPS_PORT: u16 = 443;
 

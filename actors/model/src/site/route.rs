@@ -78,7 +78,8 @@ impl RouteSpec {
     /// barring has to check it too.
     pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
         let international = &site.numbering.international_prefix;
-        let is_international = self.prepend.starts_with('+') || !international.is_empty() && self.prepend.starts_with(international);
+        let is_international =
+            self.prepend.starts_with('+') || !international.is_empty() && self.prepend.starts_with(international);
         let rest = sent.strip_prefix(&self.prepend)?;
         (!self.prepend.is_empty() && !is_international && rest.len() >= COMPLETE_DIGITS_MIN).then_some(rest)
     }

@@ -43,8 +43,7 @@ mod tests {
     fn wildcard_matches_an_event_prefix() {
         let spec =
             WebhookSpec { events: vec!["call.ended".to_owned(), "agent.*".to_owned()], ..WebhookSpec::default() };
-        for (kind, expected) in
-            [("call.ended", true), ("call.queued", false), ("agent.state", true), ("agents", false)]
+        for (kind, expected) in [("call.ended", true), ("call.queued", false), ("agent.state", true), ("agents", false)]
         {
             assert_eq!(spec.subscribes_to(kind), expected, "{kind}");
         }

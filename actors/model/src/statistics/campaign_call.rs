@@ -81,7 +81,9 @@ impl CdrRow {
     }
 
     fn answered_callee(&self) -> Option<&LegRow> {
-        self.campaign_trunk_legs().filter(|leg| leg.answered_at.is_some() && !leg.answered_late).min_by_key(|leg| leg.id)
+        self.campaign_trunk_legs()
+            .filter(|leg| leg.answered_at.is_some() && !leg.answered_late)
+            .min_by_key(|leg| leg.id)
     }
 
     fn campaign_trunk_legs(&self) -> impl Iterator<Item = &LegRow> {

@@ -586,7 +586,14 @@ impl QueueTotals {
 
 impl StatsRow {
     pub fn new(tenant: TenantId, subject: Subject) -> Self {
-        Self { tenant, subject, counters: StatsCounters::default(), wait_estimator: None, retracted: None, at_reset: None }
+        Self {
+            tenant,
+            subject,
+            counters: StatsCounters::default(),
+            wait_estimator: None,
+            retracted: None,
+            at_reset: None,
+        }
     }
 }
 

@@ -3,6 +3,6 @@
 mod calls;
 pub mod campaign_call;
 pub mod counted;
+pub mod counters;
 pub mod per_client;
 pub mod statement;
-pub mod counters;

@@ -22,7 +22,7 @@ use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
 use crate::statistics::counted::CountedEvent;
-use crate::statistics::counters::{StatsEvent, StatsCounters};
+use crate::statistics::counters::{StatsCounters, StatsEvent};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
@@ -464,7 +464,8 @@ impl StatementBuilder {
             let spent = self.agents_ms.entry(price).or_default();
             *spent = spent.saturating_add(entry.talk_ms.saturating_add(entry.wrap_ms));
         }
-        let is_client_queue = |event: &&CountedEvent| event.queue.as_ref().is_some_and(|queue| terms.owns_queue(row, queue));
+        let is_client_queue =
+            |event: &&CountedEvent| event.queue.as_ref().is_some_and(|queue| terms.owns_queue(row, queue));
         for event in row.counted.iter().filter(is_client_queue) {
             self.inbound.record(event.event);
         }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::statistics::counters::{StatsEvent, Formula, StatsCounters, permille};
+use crate::statistics::counters::{Formula, StatsCounters, StatsEvent, permille};
 
 named_enum! {
     /// The metric that a target measures.

@@ -21,7 +21,11 @@ pub enum VoicemailPrompt {
     /// To the owner: enter the PIN.
     Pin,
     /// To the owner: the message counts.
-    Count { new: u16, #[serde(rename = "heard")] old: u16 },
+    Count {
+        new: u16,
+        #[serde(rename = "heard")]
+        old: u16,
+    },
     /// To the owner: the next message is from this number; empty if it is not known.
     From(String),
     /// To the owner: the message options.

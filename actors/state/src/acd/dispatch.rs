@@ -41,7 +41,8 @@ impl State {
         let is_working = agent.signed_in && agent.paused.is_none();
         Some(PoolPresence {
             working: is_working && state != AgentState::NoPhone,
-            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls()).then(|| rank_factors(agent, spec.position)),
+            ready: (state == AgentState::Ready && !agent.inbox.blocks_calls())
+                .then(|| rank_factors(agent, spec.position)),
             overrides: agent.queue_overrides(self.site(&key.0)?, spec),
         })
     }

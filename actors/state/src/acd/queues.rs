@@ -85,8 +85,8 @@ impl State {
         let missed_by = move |agent: &AgentId| skipped.iter().find(|skipped_agent| skipped_agent.agent == *agent);
         let is_skilled = self.skill_filter(pool, work_item);
         // Agents who missed the caller get another offer only once every working agent has missed it.
-        let may_reoffer = !skipped.is_empty()
-            && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
+        let may_reoffer =
+            !skipped.is_empty() && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
         // A conversation does not depend on a registration that may just have expired.
         let is_conversation = self.conversations.contains_key(&InteractionId(work_item.0));
         let bound = |rank: AgentRank| (rank, AgentId::from(""));

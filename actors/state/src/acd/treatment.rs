@@ -35,7 +35,8 @@ impl State {
         let queue_entry = call.queue_entry.as_ref()?;
         let queue = (call.tenant.clone(), queue_entry.queue.clone());
         let position = self.queue_position(call)?;
-        let wait_ms = treatment.expected_wait.then(|| self.estimated_wait_ms(&queue, queue_entry.order, position)).flatten();
+        let wait_ms =
+            treatment.expected_wait.then(|| self.estimated_wait_ms(&queue, queue_entry.order, position)).flatten();
         let minutes = wait_ms.map(|ms| (ms + 30_000) / 60_000);
         let content = QueueAnnouncement {
             position: treatment.position.then(|| u16::try_from(position).unwrap_or(u16::MAX)),
@@ -97,7 +98,8 @@ impl State {
             let earlier = u64::try_from(earlier).unwrap_or(u64::MAX);
             let members = u64::try_from(other.members.len()).unwrap_or(u64::MAX).max(1);
             let ahead_milli = earlier.saturating_mul(1_000).saturating_mul(shared) / members;
-            let service_ms = self.estimator(&other.queue).and_then(WaitEstimator::mean_service_ms).unwrap_or(service_ms);
+            let service_ms =
+                self.estimator(&other.queue).and_then(WaitEstimator::mean_service_ms).unwrap_or(service_ms);
             inputs.position_milli = inputs.position_milli.saturating_add(ahead_milli);
             let work_ms = ahead_milli.saturating_mul(service_ms) / 1_000;
             inputs.work_ms = inputs.work_ms.saturating_add(work_ms);

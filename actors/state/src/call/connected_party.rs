@@ -119,7 +119,8 @@ impl State {
         let other = call.peers(leg.id).next().filter(|_| is_unambiguous);
         let other = other.or_else(|| call.consult_peer(leg.id));
         let other = other.or_else(|| ringing_callee(call, leg));
-        let is_other_party = |candidate: &&LegRow| candidate.is_live() && !candidate.is_monitor() && candidate.id != leg.id;
+        let is_other_party =
+            |candidate: &&LegRow| candidate.is_live() && !candidate.is_monitor() && candidate.id != leg.id;
         let other = other.or_else(|| call.legs.iter().find(is_other_party).filter(|_| is_needed));
         let other = other.filter(|_| is_internal)?;
         let party = self.presented_party_at(call, other);
@@ -146,7 +147,8 @@ impl State {
     /// the phone may not have it: it is not connected, or has only just been.
     pub fn connected_party_before_resume(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         let is_settled = |at: TimeMs| self.meta.now.since(at) >= limits::CONNECTED_ID_SETTLE_MS;
-        let is_connected = |segment: &Segment| segment.to.is_none() && segment.is_connected() && is_settled(segment.from);
+        let is_connected =
+            |segment: &Segment| segment.to.is_none() && segment.is_connected() && is_settled(segment.from);
         // If the call has moved to another phone, that phone has only just answered.
         let is_known = leg.answered_at.is_some_and(is_settled) && call.segments.iter().any(is_connected);
         let is_known = is_known && call.peers(leg.id).next().is_some();

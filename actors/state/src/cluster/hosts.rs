@@ -97,7 +97,8 @@ impl State {
 
     /// An error if a node's address is also a service address, which can move to another host.
     pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
-        let is_floating = |site: &Site| site.failover == FailoverMode::Address && site.service_addresses.contains(&address);
+        let is_floating =
+            |site: &Site| site.failover == FailoverMode::Address && site.service_addresses.contains(&address);
         let taken = !self.is_host_local(address) && self.sites.values().any(|row| is_floating(&row.site));
         taken.then(|| {
             format!(

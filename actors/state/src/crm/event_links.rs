@@ -32,7 +32,9 @@ impl SubjectScanner<'_> {
     pub(super) fn logs_unlinked_contact(&self, rows: &dyn RowsRead, table: Table, value: &[u8]) -> bool {
         match table {
             Table::Spending => true,
-            Table::Event => decode_row::<EventRow>(value).is_some_and(|event| !self.is_other_customers_event(rows, &event)),
+            Table::Event => {
+                decode_row::<EventRow>(value).is_some_and(|event| !self.is_other_customers_event(rows, &event))
+            }
             Table::DeadLetter => decode_row::<DeadLetterRow>(value).is_some_and(|row| match &row.delivery {
                 Delivery::Event { event, .. } => !self.is_other_customers_event(rows, event),
                 Delivery::Call { call, .. } => self.other_customer(rows, self.call_link(rows, *call)).is_none(),

@@ -33,7 +33,8 @@ impl SubjectScanner<'_> {
         if person.is_customer(row.customer.as_ref()) {
             return !is_from(&scope.third_parties);
         }
-        let numbers = self.numbers.iter().filter(|known| row.numbers.iter().any(|number| is_same_number(known, number)));
+        let numbers =
+            self.numbers.iter().filter(|known| row.numbers.iter().any(|number| is_same_number(known, number)));
         let emails = self.emails.iter().filter(|known| is_from(std::slice::from_ref(*known)));
         let matches: Vec<&String> = numbers.chain(emails).collect();
         if matches.is_empty() {

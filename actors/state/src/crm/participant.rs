@@ -28,7 +28,8 @@ impl SubjectScanner<'_> {
             let addresses = narrowed.as_ref().unwrap_or(self).participant_addresses(rows, &message);
             let envelope = &message.content.envelope;
             let author = addresses.iter().find(|address| is_same_address(address, &envelope.from));
-            let address = author.or_else(|| addresses.iter().find(|address| envelope.is_addressed_to(address)))?.clone();
+            let address =
+                author.or_else(|| addresses.iter().find(|address| envelope.is_addressed_to(address)))?.clone();
             let is_author = author.is_some() && envelope.is_third_party;
             Some(Participation { message, address, is_author })
         });
@@ -80,8 +81,7 @@ pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
     let is_cjk = |ch: char| ch >= '\u{2e80}';
     let splits_at_cjk =
         !text.split_once('@').is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));
-    let is_separator =
-        move |ch: char| splits_at_cjk && is_cjk(ch) || !ch.is_alphanumeric() && !"@._%+-'".contains(ch);
+    let is_separator = move |ch: char| splits_at_cjk && is_cjk(ch) || !ch.is_alphanumeric() && !"@._%+-'".contains(ch);
     let mut end = 0;
     text.split_inclusive(is_separator).filter_map(move |piece| {
         end += piece.len();

@@ -10,8 +10,10 @@ use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::conversation::ConversationRow;
 use strowger_model::conversation::read::emails;
 use strowger_model::crm::case::{Case, CaseContent};
+use strowger_model::crm::data_subject::{
+    DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case,
+};
 use strowger_model::crm::journal::{ImportedChange, JournalEntry, UndoSkipReason};
-use strowger_model::crm::data_subject::{DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case};
 use strowger_model::crm::{Version, VersionContent, WriteBack};
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ids::{CustomerId, Extension, TenantId};
@@ -179,7 +181,11 @@ impl<'a> SubjectScanner<'a> {
         let is_foreign = !person.covers_client(|| client.clone())
             || person.is_unlinked() && !self.logs_unlinked_contact(ctx.rows, table, value);
         let unambiguous = |addresses: &[String]| -> Vec<String> {
-            addresses.iter().filter(|address| !is_foreign && !person.is_ambiguous(address, client.as_ref())).cloned().collect()
+            addresses
+                .iter()
+                .filter(|address| !is_foreign && !person.is_ambiguous(address, client.as_ref()))
+                .cloned()
+                .collect()
         };
         Some(Self {
             numbers: unambiguous(&self.numbers),
@@ -491,8 +497,9 @@ impl<'a> SubjectScanner<'a> {
     fn rate_prefix(&self, number: &str) -> String {
         let normalized = self.site.normalize_number(number);
         let rates = self.site.tariff.rates.iter();
-        let matching =
-            rates.filter(|rate| normalized.starts_with(&rate.prefix) && rate.prefix.len() + MIN_ERASED_DIGITS <= normalized.len());
+        let matching = rates.filter(|rate| {
+            normalized.starts_with(&rate.prefix) && rate.prefix.len() + MIN_ERASED_DIGITS <= normalized.len()
+        });
         let best = matching.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.prefix.clone()).unwrap_or_default()
     }
@@ -525,7 +532,9 @@ impl<'a> SubjectScanner<'a> {
             let id = decode_row::<strowger_model::transcript::TranscriptRow>(value)?.recording;
             decode_row::<RecordingRow>(&ctx.rows.get(Table::Recording, &id.0.to_be_bytes())?)
         };
-        rewrite_text_fields(value, |text| self.without_numbers(text)).filter(|_| recording().is_none_or(|row| !row.is_held)).into()
+        rewrite_text_fields(value, |text| self.without_numbers(text))
+            .filter(|_| recording().is_none_or(|row| !row.is_held))
+            .into()
     }
 
     /// A dead letter without the person; `None` if it has no trace of them.
@@ -665,7 +674,10 @@ mod tests {
         let action_for = |row: &AuditRow| scanner.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
         assert_eq!(action_for(&audit("queue edit", "Anna")), ErasureAction::Keep);
         let with_reason = |reason: &str| AuditRow { reason: Some(reason.to_owned()), ..audit("customer edit", "") };
-        assert_eq!(action_for(&with_reason("Anna asked")), ErasureAction::Redact(encode_row(&with_reason("[erased] asked"))));
+        assert_eq!(
+            action_for(&with_reason("Anna asked")),
+            ErasureAction::Redact(encode_row(&with_reason("[erased] asked")))
+        );
         let expected = encode_row(&audit("customer list", "[erased]"));
         assert_eq!(action_for(&audit("customer list", "Anna")), ErasureAction::Redact(expected));
     }

@@ -39,7 +39,8 @@ impl State {
             .flat_map(|(_, row)| &row.dialer.surplus)
             .filter_map(|id| self.calls.get(id))
             .filter(|call| {
-                !call.is_over() && (call.predictive_status() == Some(PredictiveCallStatus::Ringing) || call.needs_agent())
+                !call.is_over()
+                    && (call.predictive_status() == Some(PredictiveCallStatus::Ringing) || call.needs_agent())
             })
     }
 }

@@ -54,7 +54,8 @@ impl State {
             let servable = active.filter(|call| {
                 let pool = call.queue_entry.as_ref().and_then(|queue_entry| {
                     let is_offerable = queue_entry.offers.is_empty() && queue_entry.missed_by(&key.1).is_none();
-                    let is_unreserved = queue_entry.reserved_until.is_none() || queue_entry.preferred.as_ref() == Some(&key.1);
+                    let is_unreserved =
+                        queue_entry.reserved_until.is_none() || queue_entry.preferred.as_ref() == Some(&key.1);
                     let pool = self.dispatch.pool_of(&queue, queue_entry.step)?;
                     self.dispatch.pool(pool).filter(|_| is_offerable && is_unreserved)
                 });

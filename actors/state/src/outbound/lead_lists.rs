@@ -1,7 +1,7 @@
 //! Queries about lead lists, and when their next lead is due.
 
 use strowger_model::ids::{CampaignName, ListId, TenantId};
-use strowger_model::outbound::list::{LeadPartition, LeadList};
+use strowger_model::outbound::list::{LeadList, LeadPartition};
 use strowger_model::outbound::task::Task;
 use strowger_model::security::ownership::NameKind;
 use strowger_model::time::TimeMs;
@@ -28,7 +28,8 @@ impl State {
 
     /// False for a list or task created while its campaign's name belonged to another client or queue.
     pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
-        let period_at = |id| self.sites.get(tenant)?.ownership_history.period_at(NameKind::Campaign, campaign.as_str(), id);
+        let period_at =
+            |id| self.sites.get(tenant)?.ownership_history.period_at(NameKind::Campaign, campaign.as_str(), id);
         period_at(id)
             .zip(period_at(u64::MAX))
             .is_none_or(|(then, now)| then.custody == now.custody || then.ownership == now.ownership)

@@ -116,7 +116,9 @@ impl State {
             row.signed_in
                 && row.paused.is_none()
                 && *tenant == key.0
-                && specs.is_some_and(|(site, spec)| site.agents.get(id).is_some_and(|agent_spec| spec.admits_agent(id, agent_spec)))
+                && specs.is_some_and(|(site, spec)| {
+                    site.agents.get(id).is_some_and(|agent_spec| spec.admits_agent(id, agent_spec))
+                })
         })
     }
 }

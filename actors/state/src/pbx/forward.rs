@@ -39,7 +39,8 @@ impl State {
             None => number.to_owned(),
         };
         let forwarders = forwarders.into_iter().flatten();
-        let diverted = forwarders.map(|forwarder| DiversionEntry { number: present(forwarder.by.as_str()), reason: forwarder.reason });
+        let diverted = forwarders
+            .map(|forwarder| DiversionEntry { number: present(forwarder.by.as_str()), reason: forwarder.reason });
         let mut diverted: Vec<DiversionEntry> = diverted.collect();
         // Carriers accept a third-party caller ID only together with one of our numbers.
         if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {

@@ -56,9 +56,7 @@ impl State {
             let mut legs = call.legs.iter().filter(is_at_extension);
             // After a forked call is answered, the other phones may still be ringing.
             if let Some(leg) = legs.clone().find(|leg| !is_ringing(leg)) {
-                activity
-                    .active
-                    .get_or_insert(ExtensionCall { leg: leg.id, is_initiator: leg.role == LegRole::Caller });
+                activity.active.get_or_insert(ExtensionCall { leg: leg.id, is_initiator: leg.role == LegRole::Caller });
             } else if let Some(leg) = legs.next() {
                 activity.ringing.get_or_insert(leg.id);
             }

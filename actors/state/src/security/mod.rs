@@ -4,8 +4,8 @@ mod call_limits;
 mod delegated_routes;
 pub mod encryption;
 mod guests;
-pub mod spending;
 mod ownership;
+pub mod spending;
 mod users;
 
 use std::collections::BTreeSet;

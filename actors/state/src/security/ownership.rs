@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strowger_model::ids::{ClientName, TenantId, mint};
-use strowger_model::security::ownership::{MIXED, NameKind, OwnershipPeriod, Ownership, OwnershipHistory, PeriodBound};
+use strowger_model::security::ownership::{MIXED, NameKind, Ownership, OwnershipHistory, OwnershipPeriod, PeriodBound};
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_model::statistics::per_client::QueueOwners;
 use strowger_model::statistics::counters::{StatsCounters, Subject};
+use strowger_model::statistics::per_client::QueueOwners;
 
 use crate::State;
 
@@ -121,7 +121,11 @@ impl State {
 }
 
 /// The site's objects of one kind, with their owners.
-fn ownerships<'s>(site: &'s Site, ownership_history: &OwnershipHistory, kind: NameKind) -> BTreeMap<&'s str, Ownership> {
+fn ownerships<'s>(
+    site: &'s Site,
+    ownership_history: &OwnershipHistory,
+    kind: NameKind,
+) -> BTreeMap<&'s str, Ownership> {
     let owner = |kind: NameKind, name: &str| (kind, name.to_owned(), ownership_history.custody_of(kind, name));
     let client = |name: Option<&ClientName>| name.map(|name| owner(NameKind::Client, name.as_str()));
     let mut all: BTreeMap<&str, Ownership> = BTreeMap::new();

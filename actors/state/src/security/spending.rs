@@ -197,7 +197,8 @@ impl State {
             return None;
         }
         // A leg that was moved from another call was not dialled by this caller.
-        let caller = call.from.extension.as_ref().filter(|_| leg.epoch_offset == 0 && !matches!(leg.role, LegRole::Agent(_)));
+        let caller =
+            call.from.extension.as_ref().filter(|_| leg.epoch_offset == 0 && !matches!(leg.role, LegRole::Agent(_)));
         let payer = forwarder.or(caller)?;
         Some((call.tenant.clone(), payer.clone()))
     }

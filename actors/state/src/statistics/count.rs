@@ -7,7 +7,7 @@ use strowger_model::ids::TenantKey;
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::counters::{StatsEvent, StatsCounters, Subject, interval_key, interval_start};
+use strowger_model::statistics::counters::{StatsCounters, StatsEvent, Subject, interval_key, interval_start};
 use strowger_model::time::TimeMs;
 
 use crate::State;

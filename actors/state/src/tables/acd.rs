@@ -21,8 +21,8 @@ use strowger_model::outbound::recipient::EMAIL;
 use strowger_model::outbound::task::{OptOut, Task, keys};
 use strowger_model::ports::Table;
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::statement::StatementRow;
 use strowger_model::statistics::counters::{self, StatsCounters, StatsRow};
+use strowger_model::statistics::statement::StatementRow;
 use strowger_model::targets::TargetRow;
 use strowger_model::targets::canary::CanaryRow;
 

@@ -172,9 +172,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
                 edited.as_ref().map(encode_row).into()
             }
             Some(Erasure::Custom(action)) => action(person, ctx, value),
-            Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep) | None => {
-                ErasureAction::Keep
-            }
+            Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep) | None => ErasureAction::Keep,
         }
     }
 

@@ -79,7 +79,10 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     contents: "CDRs: numbers, times, agents, phone addresses, answers, outcomes and notes",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(|_, row| cdr_identity(row), Erasure::Custom(|person, ctx, value| person.scan_cdr(ctx, value))),
+    subject: Subject::Own(
+        |_, row| cdr_identity(row),
+        Erasure::Custom(|person, ctx, value| person.scan_cdr(ctx, value)),
+    ),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(Some(&row.tenant), Some(row.id.0), row.ended_at)

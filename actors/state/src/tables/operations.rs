@@ -13,11 +13,11 @@ use strowger_model::ids::{ClientName, NodeId, RecordingId, TenantKey, TokenId, m
 use strowger_model::keys::site_key;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
-use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_model::operations::event::{EventRow, event_position};
 use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};
 use strowger_model::operations::job::{JobQueueRow, JobRow, QueueId};
+use strowger_model::operations::node_alarm::NodeAlarm;
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::operations::quarantine::QuarantineRow;
 use strowger_model::operations::removed::RemovedRow;

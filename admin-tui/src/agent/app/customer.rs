@@ -2,9 +2,9 @@
 
 use strowger_api::{Action, Case, CaseRequest};
 
+use super::super::i18n::Text;
 use super::super::keys::AgentKeyAction;
 use super::super::wrap_up::{self, FieldPrompt};
-use super::super::i18n::Text;
 use super::lead::lead_summary;
 use super::required::SKIP_REASONS;
 use super::{App, Effect, Mode, send_command};
@@ -22,7 +22,11 @@ impl App {
                 return send_command(Action::CallSecureDtmf { call, secret: None });
             }
             AgentKeyAction::NextTask => {
-                return send_command(Action::TaskNext { preview: false, agent: self.desk.agent.clone(), campaign: None });
+                return send_command(Action::TaskNext {
+                    preview: false,
+                    agent: self.desk.agent.clone(),
+                    campaign: None,
+                });
             }
             AgentKeyAction::CallBack => {
                 let case = self.cases.selected(&self.desk);
@@ -72,7 +76,8 @@ impl App {
     /// Prompts for the first missing field, or else the first unconfirmed one. An unsaved answer is kept.
     fn begin_answer(&mut self) {
         let segmentation = self.desk.screen_pop.as_ref().map(|screen_pop| &screen_pop.segmentation);
-        let field = segmentation.and_then(|segmentation| segmentation.missing.first().or(segmentation.unconfirmed.first()));
+        let field =
+            segmentation.and_then(|segmentation| segmentation.missing.first().or(segmentation.unconfirmed.first()));
         let Some(field) = field.cloned() else {
             return;
         };
@@ -125,7 +130,12 @@ impl App {
     }
 
     /// Applies the option at `index`; `None` if there is none.
-    pub(super) fn select_customer_option(&mut self, key_action: AgentKeyAction, index: usize, now: i64) -> Option<Vec<Effect>> {
+    pub(super) fn select_customer_option(
+        &mut self,
+        key_action: AgentKeyAction,
+        index: usize,
+        now: i64,
+    ) -> Option<Vec<Effect>> {
         let name = self.customer_choices(key_action).into_iter().nth(index)?;
         match key_action {
             AgentKeyAction::NewCase => {

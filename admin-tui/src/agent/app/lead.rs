@@ -3,8 +3,8 @@
 
 use strowger_api::{Action, DeskProduct, DueLead, Faq};
 
-use super::super::keys::AgentKeyAction;
 use super::super::i18n::Text;
+use super::super::keys::AgentKeyAction;
 use super::{App, Effect, Mode, send_command};
 use crate::error::Failure;
 

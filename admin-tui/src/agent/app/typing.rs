@@ -2,11 +2,12 @@
 //! if its input field has just closed because the call ended or the next one is ringing.
 
 use super::super::desk::{DeskStage, child_outcomes, current_step};
+use super::super::i18n::Text;
 use super::super::keys::{self, AgentKeyAction};
 use super::super::wrap_up;
-use super::super::i18n::Text;
 use super::{
-    App, Effect, Mode, NOTE_CHARS_MAX, NOTE_DEBOUNCE_MS, NUMBER_CHARS_MAX, Note, QUERY_CHARS_MAX, DOUBLE_PRESS_MIN_MS, TYPING_MS, digit_index,
+    App, DOUBLE_PRESS_MIN_MS, Effect, Mode, NOTE_CHARS_MAX, NOTE_DEBOUNCE_MS, NUMBER_CHARS_MAX, Note, QUERY_CHARS_MAX,
+    TYPING_MS, digit_index,
 };
 
 impl App {

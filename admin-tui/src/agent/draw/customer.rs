@@ -7,9 +7,9 @@ use strowger_api::{Case, ComputedValue, DeskRecord, DeskTask};
 use super::super::app::{App, Mode, lead_summary};
 use super::super::cases::{due_at, is_overdue};
 use super::super::desk::{DeskStage, required_fields};
+use super::super::i18n::Text;
 use super::super::keys::{self, AgentKeyAction};
 use super::super::wrap_up::{case_label, open_cases};
-use super::super::i18n::Text;
 use super::{AgentTheme, Row, format_time, rule};
 use crate::text::{non_empty, sanitise, width};
 

@@ -5,7 +5,7 @@ use strowger_api::Recording;
 
 use super::super::app::App;
 use super::super::i18n::Text;
-use super::{AgentTheme, Row, wrap_text, format_time, rule};
+use super::{AgentTheme, Row, format_time, rule, wrap_text};
 
 /// The reviews, newest first.
 pub(super) fn rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {

@@ -6,7 +6,7 @@ use strowger_api::{Action, Case, CaseRequest, DeskProduct, NextCall, Problem};
 
 use super::super::app::{Effect, Msg};
 use super::super::i18n::Language;
-use super::{COMMANDS, NOW, TestTui, idle, submit_wrap_up, in_call, ringing, wrap_up};
+use super::{COMMANDS, NOW, TestTui, idle, in_call, ringing, submit_wrap_up, wrap_up};
 use crate::error::{Exit, Failure};
 
 fn all_commands() -> Vec<&'static str> {
@@ -132,7 +132,12 @@ fn case_is_autosaved_and_submitted_with_outcome() {
     let failure = Failure::Api {
         exit: Exit::Refused,
         status: Some(409),
-        problem: Problem { code: "SW0123".to_owned(), what: "the date is missing".to_owned(), location: None, next: None },
+        problem: Problem {
+            code: "SW0123".to_owned(),
+            what: "the date is missing".to_owned(),
+            location: None,
+            next: None,
+        },
     };
     let resent = tui.commands(Msg::CommandsDone(vec![submit], Err(failure)));
     let saved_draft = draft(Some(complaint("It leaks again")), None);

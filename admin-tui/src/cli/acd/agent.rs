@@ -159,7 +159,9 @@ fn name_candidates(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> 
 /// Adds the agents that match a partial name to a "not found" error, as suggestions.
 fn with_suggestions(mut failure: Failure, agents: &[Value], query: &str) -> Failure {
     let matches = match NameMatch::resolve(query, name_candidates(agents)) {
-        NameMatch::Unique(id) if id != query => name_candidates(agents).filter(|candidate| candidate.id == id).collect(),
+        NameMatch::Unique(id) if id != query => {
+            name_candidates(agents).filter(|candidate| candidate.id == id).collect()
+        }
         NameMatch::Ambiguous(matches) => matches,
         NameMatch::Unique(_) | NameMatch::NotFound => return failure,
     };

@@ -89,9 +89,10 @@ fn sole_outage_id(session: &Session) -> Result<String, Failure> {
     match session.client.call(ops::outage_list())?.as_slice() {
         [only] => Ok(only.id.clone()),
         [] => Err(Failure::usage("no outage is active", "it may have expired; see `strowger outage list`")),
-        outages => {
-            Err(Failure::usage(format!("{} outages are active", outages.len()), "give an ID from `strowger outage list`"))
-        }
+        outages => Err(Failure::usage(
+            format!("{} outages are active", outages.len()),
+            "give an ID from `strowger outage list`",
+        )),
     }
 }
 

@@ -265,7 +265,9 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
         CallVerb::Barge(to) => monitor(session, to, Some("join")),
         CallVerb::TakeOver(to) => monitor(session, to, Some("take_over")),
         CallVerb::Park { id, at, by } => park(session, id, at, by),
-        CallVerb::Record { id } | CallVerb::Resume { id } => session.run_action(Action::CallRecord { call: id, on: true }),
+        CallVerb::Record { id } | CallVerb::Resume { id } => {
+            session.run_action(Action::CallRecord { call: id, on: true })
+        }
         CallVerb::Pause { id } => session.run_action(Action::CallRecord { call: id, on: false }),
         CallVerb::Prioritize { id, weight } => session.run_action(Action::CallPrioritize { call: id, weight }),
         CallVerb::Offer { id, result } => session.run_action(Action::Offer { call: id, result }),

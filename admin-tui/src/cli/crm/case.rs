@@ -5,7 +5,7 @@ use strowger_api::{CaseKind, CaseRequest, ops};
 
 use super::case_import::{self, CaseImportArgs};
 use super::export::{self, ExportArgs};
-use super::record::{parse_assignment, history};
+use super::record::{history, parse_assignment};
 use crate::cli::call::cdr::resolve_time;
 use crate::cli::listing::{ListDisplayArgs, TimeRange, print_or_watch, warn_truncated};
 use crate::cli::{Session, command_id};

@@ -48,7 +48,8 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
             let reason = if row.error.is_some() {
                 row.error.clone()
             } else if file.dry_run {
-                let mut invalid = table::validate_rows(session, &ImportCheck { cases: vec![request], ..ImportCheck::default() })?;
+                let mut invalid =
+                    table::validate_rows(session, &ImportCheck { cases: vec![request], ..ImportCheck::default() })?;
                 invalid.pop().map(|reject| reject.reason)
             } else if is_unreachable {
                 Some("not sent".to_owned())

@@ -11,7 +11,7 @@ use super::export::{self, ExportArgs};
 use super::gdpr;
 use super::import::{self, ImportArgs};
 use super::merge::{self, MergeArgs};
-use super::record::{parse_assignment, fetch_kind, history};
+use super::record::{fetch_kind, history, parse_assignment};
 use super::segments::{format_profile, print_funnel};
 use crate::cli::listing::{PagedList, TimeRange, print_paged};
 use crate::cli::{Session, command_id};
@@ -177,9 +177,9 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Merge(args) => merge::run(session, &args),
         CustomerVerb::Import(args) => import::run(session, &fetch_kind(session, CUSTOMER)?, &args),
         CustomerVerb::Export(args) => export::run(session, &fetch_kind(session, CUSTOMER)?, &args),
-        CustomerVerb::History { id, at, period } => {
-            with_customer(session, &id, |id| history(session, ops::customer_history(id).params(&period.query()), at.clone()))
-        }
+        CustomerVerb::History { id, at, period } => with_customer(session, &id, |id| {
+            history(session, ops::customer_history(id).params(&period.query()), at.clone())
+        }),
         CustomerVerb::Data { person, file } => gdpr::export_data(session, person, &file),
         CustomerVerb::Erase { person, dry_run: true, .. } => gdpr::preview(session, person),
         CustomerVerb::Erase { person, yes, .. } => gdpr::erase(session, person, yes),
@@ -235,7 +235,11 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
 }
 
 /// Runs a command with a customer ID. If the ID is unknown, retries it as a name or unique name prefix.
-fn with_customer(session: &Session, id_or_name: &str, run: impl Fn(&str) -> Result<Exit, Failure>) -> Result<Exit, Failure> {
+fn with_customer(
+    session: &Session,
+    id_or_name: &str,
+    run: impl Fn(&str) -> Result<Exit, Failure>,
+) -> Result<Exit, Failure> {
     let failure = match run(id_or_name) {
         Err(failure) if failure.exit() == Exit::NotFound => failure,
         other => return other,

@@ -56,7 +56,11 @@ pub fn print_summary(session: &Session, file: &Path, count: u64, zone: &TimeZone
 }
 
 /// Calls `visit` for every item of a kind, fetching page by page.
-fn for_each_item(session: &Session, kind: &Kind, mut visit: impl FnMut(&Value) -> Result<(), Failure>) -> Result<(), Failure> {
+fn for_each_item(
+    session: &Session,
+    kind: &Kind,
+    mut visit: impl FnMut(&Value) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     let request = match kind.name.as_str() {
         CUSTOMER => ops::customer_list().json_items(),
         kind => ops::record_list(kind).json_items(),

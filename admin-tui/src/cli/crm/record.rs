@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{Kind, HistoricalChange, HistoricalVersion, Record, RecordPatch, RecordRequest, record_warning};
+use strowger_api::{HistoricalChange, HistoricalVersion, Kind, Record, RecordPatch, RecordRequest, record_warning};
 
 use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
@@ -202,7 +202,11 @@ fn new_record(patch: RecordPatch) -> RecordRequest {
 }
 
 /// Prints a change history, or the version that was current at `at`.
-pub fn history(session: &Session, request: Request<Vec<HistoricalVersion>>, at: Option<String>) -> Result<Exit, Failure> {
+pub fn history(
+    session: &Session,
+    request: Request<Vec<HistoricalVersion>>,
+    at: Option<String>,
+) -> Result<Exit, Failure> {
     let at = at.map(|at| resolve_time(&at, jiff::Timestamp::now()));
     let is_single_version = at.is_some();
     let versions = session.client.call(request.params(&[("at", at)]))?;

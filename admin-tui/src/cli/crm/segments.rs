@@ -159,7 +159,8 @@ pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, F
     let stale = funnel.unconfirmed.iter().take(3);
     let stale = stale.map(|count| format!("{} is stale for {}", count.title, group_digits(count.customers)));
     let missing: Vec<String> = missing.chain(stale).collect();
-    let offer_results = format!("accepted {} times, declined {} times", group_digits(funnel.accepted), group_digits(funnel.declined));
+    let offer_results =
+        format!("accepted {} times, declined {} times", group_digits(funnel.accepted), group_digits(funnel.declined));
     let lines = [
         ("all customers", funnel.customers, String::new()),
         ("1 key fields complete", funnel.complete, missing.join(", ")),

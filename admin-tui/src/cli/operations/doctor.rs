@@ -106,7 +106,9 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
         reachability::check_call_audio(&overview.alarms, &calls).needs_quorum(&overview.alarms),
         reachability::check_inbound_calls(&overview.alarms),
-        check_recording_replication(cluster.nodes, &overview.alarms).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
+        check_recording_replication(cluster.nodes, &overview.alarms)
+            .needs_quorum(&overview.alarms)
+            .needs_all_nodes(&nodes),
         audio::check_recording_audio(&cluster).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
         scrub::check_scrub(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         check_backup(&cluster, &overview.alarms, &zone),
@@ -141,7 +143,10 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
 }
 
 /// Fetches a list; `None` if the token's scope forbids it.
-fn list_if_permitted<T: DeserializeOwned>(session: &Session, request: Request<Vec<T>>) -> Result<Option<Vec<T>>, Failure> {
+fn list_if_permitted<T: DeserializeOwned>(
+    session: &Session,
+    request: Request<Vec<T>>,
+) -> Result<Option<Vec<T>>, Failure> {
     match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
         Err(failure) if failure.status() == Some(403) => Ok(None),
@@ -336,7 +341,11 @@ fn check_trunks(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
         let down = down.map(|destination| format!("{} is down", destination.uri));
         let reason: Vec<String> = response.chain(down).collect();
         let (name, state) = (&trunk.name, &trunk.state);
-        if reason.is_empty() { format!("{name} is {state}") } else { format!("{name} is {state} ({})", reason.join("; ")) }
+        if reason.is_empty() {
+            format!("{name} is {state}")
+        } else {
+            format!("{name} is {state} ({})", reason.join("; "))
+        }
     };
     let is_down = |trunk: &&Trunk| trunk.state == "down";
     let rejections = alarms.iter().filter(|alarm| alarm.code == "SW0634");
@@ -379,10 +388,18 @@ fn check_queue_stats(stats: &[CallStats]) -> Check {
     let problems: Vec<String> = stats
         .iter()
         .filter_map(|queue| {
-            let sum = [queue.answered, queue.abandoned, queue.overflowed, queue.callback_taken, queue.node_lost, queue.waiting]
-                .iter()
-                .fold(0_u64, |sum, part| sum.saturating_add(*part));
-            (queue.offered != sum).then(|| format!("{} {}: offered {}, sum {sum}", queue.tenant, queue.name, queue.offered))
+            let sum = [
+                queue.answered,
+                queue.abandoned,
+                queue.overflowed,
+                queue.callback_taken,
+                queue.node_lost,
+                queue.waiting,
+            ]
+            .iter()
+            .fold(0_u64, |sum, part| sum.saturating_add(*part));
+            (queue.offered != sum)
+                .then(|| format!("{} {}: offered {}, sum {sum}", queue.tenant, queue.name, queue.offered))
         })
         .collect();
     check("offered is the sum of its parts", &problems, format!("{} queues", stats.len()))

@@ -97,7 +97,10 @@ pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
         _ if session.output == Output::Json => render::json(&json!(changed)),
         0 => format!("{} {label}\n", changed.count),
         skipped => {
-            format!("{} {label}; {skipped} skipped: being sent, expired, target removed or outbox full\n", changed.count)
+            format!(
+                "{} {label}; {skipped} skipped: being sent, expired, target removed or outbox full\n",
+                changed.count
+            )
         }
     })?;
     Ok(Exit::refused_if(changed.skipped > 0))

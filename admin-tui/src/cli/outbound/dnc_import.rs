@@ -130,7 +130,9 @@ fn infer_number_columns(table: &mut Table) {
     let is_single_column = table.columns.len() == 1;
     for (index, column) in table.columns.iter_mut().enumerate() {
         let is_unassigned = column.field.is_none() && !column.is_mapped && !is_non_phone_heading(&column.heading);
-        if is_unassigned && (is_single_column || mostly(index, &is_formatted) || (accepts_bare && mostly(index, &cell::is_phone))) {
+        if is_unassigned
+            && (is_single_column || mostly(index, &is_formatted) || (accepts_bare && mostly(index, &cell::is_phone)))
+        {
             column.field = Some("number".to_owned());
         }
     }

@@ -210,8 +210,8 @@ impl LeadFile {
             let value = self.table.value(row, field).map(str::to_owned);
             Some((field.clone(), name.clone().filter(|_| field == "name").or(value)?))
         };
-        let has_address =
-            self.table.has("number") || self.table.has("email") && self.variables.iter().any(|variable| variable == "email");
+        let has_address = self.table.has("number")
+            || self.table.has("email") && self.variables.iter().any(|variable| variable == "email");
         TaskLine {
             line: row.line,
             // If there is a phone column, `id` may be a row number, so it must never select the customer to call.

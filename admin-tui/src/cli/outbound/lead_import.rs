@@ -321,8 +321,9 @@ impl Import<'_> {
             return Ok(TasksImported::default());
         }
         if self.args.table.dry_run {
-            let count =
-                |treatments: &[LeadTreatment]| rows.iter().filter(|row| treatments.contains(&line_treatment(row))).count() as u64;
+            let count = |treatments: &[LeadTreatment]| {
+                rows.iter().filter(|row| treatments.contains(&line_treatment(row))).count() as u64
+            };
             let (finished, dnc) =
                 (count(&[LeadTreatment::Finished]), count(&[LeadTreatment::Dnc, LeadTreatment::Suppress]));
             return Ok(TasksImported { finished, dnc, rejects: self.check(rows)?, ..TasksImported::default() });
@@ -403,7 +404,9 @@ impl Import<'_> {
             } else if self.session.output == Output::Json {
                 counts = json!({"made": created, "known": existing, "reached": reached, "finished": finished, "dnc": dnc, "updated": updated});
             } else {
-                note!("{created} new leads, {existing} duplicates, {reached} already finished, {closed}, {updated} updated");
+                note!(
+                    "{created} new leads, {existing} duplicates, {reached} already finished, {closed}, {updated} updated"
+                );
             }
             return table::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
         }
@@ -413,8 +416,10 @@ impl Import<'_> {
                 None => format!("{created} new tasks"),
             };
             let rejected = self.rejects.count();
-            self.session.print(&format!("{added}, {existing} duplicates, {rejected} rejected, {reached} already finished, {closed}, \
-             {updated} updated\n"))?;
+            self.session.print(&format!(
+                "{added}, {existing} duplicates, {rejected} rejected, {reached} already finished, {closed}, \
+             {updated} updated\n"
+            ))?;
         } else {
             self.total.rejects.sort_by_key(|reject| reject.line);
             self.total.rejects.dedup_by_key(|reject| reject.line);

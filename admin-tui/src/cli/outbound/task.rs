@@ -207,7 +207,9 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             }
             exit
         }
-        TaskVerb::Next { agent, campaign, preview } => session.run_action(Action::TaskNext { preview, agent, campaign }),
+        TaskVerb::Next { agent, campaign, preview } => {
+            session.run_action(Action::TaskNext { preview, agent, campaign })
+        }
         TaskVerb::Add(args) => add(session, *args),
         TaskVerb::Set { id, due } => {
             let response = session.client.send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
@@ -368,7 +370,10 @@ fn response_columns(session: &Session, filter: &TaskFilterArgs) -> Result<Vec<Co
     ];
     let fixed = fixed.into_iter().flatten().map(|heading| (heading.to_lowercase(), heading.to_owned()));
     let custom = fields.into_iter().chain(results.questions).map(|name| (format!("data_{name}"), name));
-    Ok(fixed.chain(custom).map(|(field, heading)| Column { heading, width: 16, field, kind: ColumnKind::Text }).collect())
+    Ok(fixed
+        .chain(custom)
+        .map(|(field, heading)| Column { heading, width: 16, field, kind: ColumnKind::Text })
+        .collect())
 }
 
 /// Export rows for a task: one per attempt, or a single row if there are none.

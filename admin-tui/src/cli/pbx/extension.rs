@@ -122,10 +122,9 @@ fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Fa
     };
     let response = import.run(session, args)?;
     let result: ExtensionsImported = session.client.decode(&response)?;
-    let passwords = result
-        .generated
-        .iter()
-        .map(|secret| format!("generated password for {}: {}\n", sanitise(&secret.extension), sanitise(&secret.password)));
+    let passwords = result.generated.iter().map(|secret| {
+        format!("generated password for {}: {}\n", sanitise(&secret.extension), sanitise(&secret.password))
+    });
     let passwords: String = passwords.collect();
     match session.output {
         Output::Table => return session.print(&(format_summary(&result) + &passwords)),

@@ -43,7 +43,8 @@ pub enum PhoneVerb {
 pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
     match verb {
         PhoneVerb::Add { mac, extensions, model, label, lamps: blf_keys, auto_answer } => {
-            let request = PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), blf_keys, auto_answer };
+            let request =
+                PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), blf_keys, auto_answer };
             let phone = session.client.send(ops::phone_add().json(), &request)?;
             session.summary(&shape::PHONE, &phone, &provisioning_hint("the phone", &phone))
         }

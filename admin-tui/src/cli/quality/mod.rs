@@ -259,7 +259,12 @@ pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
         let deviation = review.calibration.as_ref().and_then(|result| result.deviations_permille.get(&evaluation.by));
         let deviation =
             deviation.map(|permille| format!(" ({:+.1} points)", *permille as f64 / 10.0)).unwrap_or_default();
-        line(format!("{} scored {}{deviation}  {}", evaluation.by, text::format_percent(evaluation.score_permille), evaluation.feedback));
+        line(format!(
+            "{} scored {}{deviation}  {}",
+            evaluation.by,
+            text::format_percent(evaluation.score_permille),
+            evaluation.feedback
+        ));
     }
     if let Some(result) = &review.calibration {
         let [median, spread] = [result.median_permille, result.spread_permille].map(text::format_percent);

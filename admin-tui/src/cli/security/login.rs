@@ -99,8 +99,10 @@ fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
         }
         other => other?,
     };
-    Token::parse(&response.token.unwrap_or_default())
-        .map_err(|reason| Failure::InvalidResponse { url: client.endpoint(0).to_string(), why: format!("invalid token: {reason}") })
+    Token::parse(&response.token.unwrap_or_default()).map_err(|reason| Failure::InvalidResponse {
+        url: client.endpoint(0).to_string(),
+        why: format!("invalid token: {reason}"),
+    })
 }
 
 /// Prompts without echo, or reads a line from a pipe.

@@ -102,7 +102,8 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
             session.print_item(&shape::USER, &client.send(ops::user_set(&name).json(), &edit)?)
         }
         UserVerb::Add { name, role, agent, extension, number, queues, teams, client: client_name } => {
-            let user = NewUser { name, role, agent, extension, queues, teams, client: client_name, agent_number: number };
+            let user =
+                NewUser { name, role, agent, extension, queues, teams, client: client_name, agent_number: number };
             print_invitation(session, client.send(ops::user_add().json(), &user)?)
         }
         UserVerb::Pin { name } => {

@@ -135,7 +135,9 @@ pub(crate) fn run(session: &Session, verb: EditVerb) -> Result<Exit, Failure> {
         EditVerb::Get { section, name } => get(session, &section, name.as_deref()),
         EditVerb::Set { settings, options } => send(session, settings, options),
         EditVerb::Add { section, object } => run_for_section(session, &section, ObjectVerb::Add(object)),
-        EditVerb::Remove { section, name, options } => run_for_section(session, &section, ObjectVerb::Remove { name, options }),
+        EditVerb::Remove { section, name, options } => {
+            run_for_section(session, &section, ObjectVerb::Remove { name, options })
+        }
     }
 }
 
@@ -170,7 +172,9 @@ pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Resul
         match fetch() {
             Ok(agent) if agent.queues.iter().any(|name| name == queue) => {}
             // A temporarily assigned agent leaves the token's scope when the assignment ends.
-            Ok(_) | Err(Failure::Api { status: Some(403), .. }) => return print_temporary_assignment(session, &response),
+            Ok(_) | Err(Failure::Api { status: Some(403), .. }) => {
+                return print_temporary_assignment(session, &response);
+            }
             Err(failure) => return Err(failure),
         }
     }

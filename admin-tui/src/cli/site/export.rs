@@ -124,7 +124,8 @@ mod tests {
             [[queue]]\nmusic = \"../hold.wav\"\n[[trunk]]\npassword_file = \"/etc/telco.secret\"\n";
         let references = referenced_files(site);
         let export_paths = assign_export_paths(&references);
-        let actual: Vec<(&str, &str)> = export_paths.iter().map(|(path, target)| (path.as_str(), target.as_str())).collect();
+        let actual: Vec<(&str, &str)> =
+            export_paths.iter().map(|(path, target)| (path.as_str(), target.as_str())).collect();
         let expected = [
             ("../hold.wav", "elsewhere/hold.wav"),
             ("/srv/hold.wav", "elsewhere/elsewhere/hold.wav"),

@@ -268,7 +268,8 @@ impl NewSite {
         self.country = prompter.ask_optional(question, Country::parse)?;
         let question = "Extensions, or a CSV file with the columns extension, name, secret";
         let options = self.table_options()?;
-        let extensions = prompter.ask(question, DEFAULT_EXTENSIONS, |answer| ExtensionRoster::parse(answer, &options))?;
+        let extensions =
+            prompter.ask(question, DEFAULT_EXTENSIONS, |answer| ExtensionRoster::parse(answer, &options))?;
         let roster = ExtensionRoster::parse(&extensions, &options)?;
         self.extensions = split_list(&extensions);
         let question = "Main DID, in the format the carrier sends";
@@ -288,7 +289,8 @@ impl NewSite {
         self.trunk = trunks.map_or_else(Vec::new, |hosts| split_list(&hosts));
         let default = cluster_info.addressing().addresses.join(",");
         let question = "Service addresses (floating IPs)";
-        let addresses = prompter.ask(question, &default, |answer| parse_addressing(&split_list(answer), cluster_info))?;
+        let addresses =
+            prompter.ask(question, &default, |answer| parse_addressing(&split_list(answer), cluster_info))?;
         if addresses != default {
             self.address = split_list(&addresses);
         }
@@ -481,7 +483,8 @@ fn parse_addressing(inputs: &[String], cluster_info: &ClusterInfo) -> Result<Add
         addresses.push(parsed);
     }
     // A node's own address cannot float to another node.
-    let is_node_address = |address: &std::net::Ipv4Addr| !address.is_loopback() && cluster_info.nodes.contains(&address.to_string());
+    let is_node_address =
+        |address: &std::net::Ipv4Addr| !address.is_loopback() && cluster_info.nodes.contains(&address.to_string());
     let takeover = if addresses.iter().any(is_node_address) { "reinvite" } else { "address" };
     Ok(Addressing { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
 }

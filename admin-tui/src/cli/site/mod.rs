@@ -115,7 +115,8 @@ pub(super) fn apply_change(
     mut post: impl FnMut(bool, Option<u64>) -> Result<Value, Failure>,
 ) -> Result<Exit, Failure> {
     let mut send = |dry_run: bool, base: Option<u64>| {
-        retry_while_tts_pending(|| post(dry_run, base), |progress| eprintln!("{}", text::sanitise(progress))).map_err(as_invalid_file)
+        retry_while_tts_pending(|| post(dry_run, base), |progress| eprintln!("{}", text::sanitise(progress)))
+            .map_err(as_invalid_file)
     };
     if !options.dry_run && !options.yes && confirm::is_interactive() {
         let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
@@ -242,7 +243,10 @@ fn read(path: &Path, dry_run: bool, missing: OnMissing) -> Result<SiteUpload, Fa
     let file = path.display().to_string();
     let text = read_limited(path, limits::SITE_BYTES_MAX)
         .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned()))
-        .map_err(|reason| Failure::Site { what: format!("cannot read the site file: {reason}"), location: file.clone() })?;
+        .map_err(|reason| Failure::Site {
+            what: format!("cannot read the site file: {reason}"),
+            location: file.clone(),
+        })?;
     let mut references = file_references(&file, &text)?;
     let dir = path.parent().unwrap_or(Path::new(""));
     for (prompt_dir, line) in prompt_sets::prompt_dirs(&text) {
@@ -483,15 +487,19 @@ mod tests {
     #[test]
     fn site_is_resent_while_tts_progresses() {
         let pending = |pending: &str| {
-            let problem = Problem { code: TTS_PENDING.to_owned(), what: pending.to_owned(), location: None, next: None };
+            let problem =
+                Problem { code: TTS_PENDING.to_owned(), what: pending.to_owned(), location: None, next: None };
             Err(Failure::Api { exit: Exit::Refused, status: Some(422), problem })
         };
         // The count may rise again if the prompts do not fit in a node's memory.
-        for (last, is_applied) in [(Ok(Value::Null), true), (pending("30 of 90"), false), (pending("62 of 90"), false)] {
+        for (last, is_applied) in [(Ok(Value::Null), true), (pending("30 of 90"), false), (pending("62 of 90"), false)]
+        {
             let mut responses = [pending("62 of 90"), pending("30 of 90"), last].into_iter();
             let mut reported = Vec::new();
-            let result =
-                retry_while_tts_pending(|| responses.next().expect("no further retry"), |progress| reported.push(progress.to_owned()));
+            let result = retry_while_tts_pending(
+                || responses.next().expect("no further retry"),
+                |progress| reported.push(progress.to_owned()),
+            );
             assert_eq!(result.is_ok(), is_applied);
             assert_eq!(reported, ["62 of 90", "30 of 90"]);
         }

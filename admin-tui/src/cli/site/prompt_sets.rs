@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_api::{SITE_LANGUAGES, PROMPT_SET_TEXT_FILES, prompt_set_files};
+use strowger_api::{PROMPT_SET_TEXT_FILES, SITE_LANGUAGES, prompt_set_files};
 use toml::de::{DeTable, DeValue};
 
 /// The prompt directories that a site references, each with its line number. Empty if the site does not parse.

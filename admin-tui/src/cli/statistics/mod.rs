@@ -1,7 +1,7 @@
 //! Statistics and reports.
 
-pub mod stats;
 pub mod query;
 pub mod replay;
 pub mod report;
 pub mod statement;
+pub mod stats;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_api::{STAT_DEFINITIONS, OutcomeCount, ops};
+use strowger_api::{OutcomeCount, STAT_DEFINITIONS, ops};
 
 use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs, resolve_time};
 use crate::cli::{Session, recording};
@@ -190,7 +190,9 @@ pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
         return session.print_rows(shape, &items);
     }
     match items.as_slice() {
-        [stats] if subject.name.is_some() && args.by.is_none() => session.print(&format_details(stats, subject.has_callers())),
+        [stats] if subject.name.is_some() && args.by.is_none() => {
+            session.print(&format_details(stats, subject.has_callers()))
+        }
         _ => session.print(&with_legend(shape, &items, subject.has_callers())),
     }
 }
@@ -429,7 +431,8 @@ mod tests {
             let parsed = TestCli::try_parse_from(argv);
             let args = parsed.map_err(|error| error.to_string()).expect(line).stats;
             let base = ops::statistics_intervals().param("of", "queue");
-            let query = args.period_query(now).map(|period| base.clone().params(&period).target().replace(base.target(), ""));
+            let query =
+                args.period_query(now).map(|period| base.clone().params(&period).target().replace(base.target(), ""));
             assert_eq!(query.as_deref(), expected, "{line}");
         }
     }

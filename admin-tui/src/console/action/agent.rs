@@ -4,11 +4,11 @@ use strowger_api::Action;
 
 use super::{Plan, UserAction, command_action, prompt_choice};
 use crate::console::app::App;
-use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
+use crate::console::i18n::english;
 use crate::console::keys::Verb;
+use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
-use crate::console::i18n::english;
 
 impl App {
     pub(super) fn plan_for_agent(&self, verb: Verb, target: &Target) -> Plan {

@@ -4,9 +4,9 @@ use strowger_api::ops;
 
 use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::App;
+use crate::console::i18n::english;
 use crate::console::target::Target;
 use crate::console::views::unacknowledged;
-use crate::console::i18n::english;
 
 impl App {
     /// Asks first, because an acknowledgement cannot be undone.

@@ -10,15 +10,15 @@ use strowger_api::ops;
 
 use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::{App, Effect, Mode};
-use crate::console::prompt::PromptPurpose;
 use crate::console::form::job::Job;
 use crate::console::grid::CursorMove;
-use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb, find_binding};
+use crate::console::i18n::english;
 use crate::console::key_priority::key_priority;
+use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb, find_binding};
+use crate::console::prompt::PromptPurpose;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::target_name;
-use crate::console::i18n::english;
 use crate::error::{Exit, Failure};
 use crate::text;
 
@@ -109,14 +109,16 @@ fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
     use Verb::*;
     let is_bulk = match verb {
         Transfer | Park => kind == TargetKind::Conversation,
-        Pause | Ready | SignIn | SignOut | Message | AcknowledgeHelp | Acknowledge | Prioritize | HangUp | Review | CallBack
-        | Cancel | Retry | Dismiss | Forward | EnableDnd | DisableDnd | Enable | ForceOpen | ForceClosed | ClearOverride | AddToCampaign | Assign
-        | Note | Resolve | Reopen | PauseDialling | Resume => true,
+        Pause | Ready | SignIn | SignOut | Message | AcknowledgeHelp | Acknowledge | Prioritize | HangUp | Review
+        | CallBack | Cancel | Retry | Dismiss | Forward | EnableDnd | DisableDnd | Enable | ForceOpen | ForceClosed
+        | ClearOverride | AddToCampaign | Assign | Note | Resolve | Reopen | PauseDialling | Resume => true,
         // Draining every node would stop the cluster.
         Disable => kind == TargetKind::Trunk,
         _ => false,
     };
-    BINDINGS.iter().find(|binding| is_bulk && binding.action == ConsoleKeyAction::Do(verb) && binding.applies_to(Some(kind)))
+    BINDINGS
+        .iter()
+        .find(|binding| is_bulk && binding.action == ConsoleKeyAction::Do(verb) && binding.applies_to(Some(kind)))
 }
 
 impl App {

@@ -2,8 +2,8 @@
 
 use super::Plan;
 use crate::console::app::App;
-use crate::console::model::Topic;
 use crate::console::i18n::english;
+use crate::console::model::Topic;
 
 impl App {
     /// Returns a refusal if no callback can be scheduled for the caller.

@@ -10,17 +10,17 @@ use strowger_api::{Agent, SiteObjects, SiteSection, ops};
 use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
-use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::form::job::{Job, Outcome};
 use crate::console::form::site::{self, SiteForm};
 use crate::console::form::{Form, Purpose, REMOVE, layout};
+use crate::console::i18n::english;
 use crate::console::keys::Verb;
 use crate::console::page::Page;
 use crate::console::page::history::HistoryPage;
+use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::{agent_label, target_name};
-use crate::console::i18n::english;
 use crate::error::Failure;
 use crate::text;
 
@@ -82,7 +82,11 @@ impl App {
         if choice == Choice::Section {
             items.push(prompt_choice(HISTORY, translations.translate("Configuration history")));
         }
-        let text = if choice == Choice::NewIn { translations.translate("create what?") } else { translations.translate("settings") };
+        let text = if choice == Choice::NewIn {
+            translations.translate("create what?")
+        } else {
+            translations.translate("settings")
+        };
         choice_prompt(text.to_owned(), choice, items)
     }
 
@@ -141,7 +145,8 @@ impl App {
             (Verb::AssignTemporarily, TargetKind::Queue) => Plan::Form(Job::AssignTemporarily(id)),
             (Verb::AssignTemporarily, _) => {
                 let dashboard = &self.model.dashboard;
-                let dashboard_queue = dashboard.queue.clone().filter(|_| dashboard.callers.iter().any(|caller| caller.call == id));
+                let dashboard_queue =
+                    dashboard.queue.clone().filter(|_| dashboard.callers.iter().any(|caller| caller.call == id));
                 let queue = dashboard_queue.or_else(|| self.model.call(&id)?.queue.clone());
                 queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::AssignTemporarily(queue)))
             }
@@ -274,7 +279,9 @@ impl App {
             (Ok(Outcome::Campaigns(all, selected)), Mode::Browse) => {
                 return self.execute_plan(self.plan_lead_import(all, selected));
             }
-            (Ok(Outcome::Opened(loaded)), Mode::Browse) => self.mode = Mode::Form(Box::new(site::form(&loaded, translations))),
+            (Ok(Outcome::Opened(loaded)), Mode::Browse) => {
+                self.mode = Mode::Form(Box::new(site::form(&loaded, translations)))
+            }
             (Ok(Outcome::History(versions)), Mode::Browse) if versions.first().is_some_and(|first| first.current) => {
                 let page = HistoryPage { versions, ..HistoryPage::default() };
                 (self.mode, self.help_scroll) = (Mode::Page(Page::History(Box::new(page))), 0);
@@ -285,8 +292,9 @@ impl App {
                 form.error = Some(translations.translate(text).to_owned());
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
-                let object =
-                    form.site().map(|site| format!("{} {}", layout::title(&site.section.name, translations), site.name(form)));
+                let object = form
+                    .site()
+                    .map(|site| format!("{} {}", layout::title(&site.section.name, translations), site.name(form)));
                 let description = translations.format("save {object}", &[("object", &object.unwrap_or_default())]);
                 self.record_change(&description, &change, now);
                 return self.show_credentials(&change, invitation);
@@ -332,7 +340,11 @@ impl App {
             prompt_choice(&object.name, &format!("{}  {summary}", text::fit(&object.name, width)))
         });
         let new = section.can_add.then(|| prompt_choice("", translations.translate("+ new")));
-        choice_prompt(layout::title(&section.name, translations), Choice::Object(section.name.clone()), objects.chain(new).collect())
+        choice_prompt(
+            layout::title(&section.name, translations),
+            Choice::Object(section.name.clone()),
+            objects.chain(new).collect(),
+        )
     }
 
     fn show_credentials(&mut self, change: &Value, invitation: Option<Result<String, Failure>>) -> Vec<Effect> {

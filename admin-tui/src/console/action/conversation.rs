@@ -5,11 +5,11 @@ use strowger_api::{ConversationCommand, ops};
 
 use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::console::app::App;
-use crate::console::prompt::{InputPrompt, PromptPurpose};
+use crate::console::i18n::english;
 use crate::console::keys::Verb;
+use crate::console::prompt::{InputPrompt, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
-use crate::console::i18n::english;
 
 fn conversation_action(description: &str, id: &str, command: &ConversationCommand) -> UserAction {
     let request = WriteRequest::send(ops::interaction_command(id), json!(command));
@@ -32,21 +32,28 @@ impl App {
                 (english("close the conversation with {who}"), ConversationCommand::Close { outcome: None, note: None })
             }
             (Verb::Transfer, _) => {
-                let is_chat = self.model.conversations.iter().any(|conversation| conversation.id == id && conversation.channel == "chat");
-                let mut items = self.agent_choices(|agent| !is_chat || agent.state != "signed_out", |agent| agent.id.clone());
+                let is_chat = self
+                    .model
+                    .conversations
+                    .iter()
+                    .any(|conversation| conversation.id == id && conversation.channel == "chat");
+                let mut items =
+                    self.agent_choices(|agent| !is_chat || agent.state != "signed_out", |agent| agent.id.clone());
                 for agent in &mut items {
                     agent.value.insert_str(0, "agent:");
                 }
                 let kind = self.translations().translate("queue");
                 items.extend(
-                    self.model
-                        .dashboard
-                        .queues
-                        .iter()
-                        .map(|queue| prompt_choice(&format!("queue:{}", queue.name), &format!("{kind} {}", queue.name))),
+                    self.model.dashboard.queues.iter().map(|queue| {
+                        prompt_choice(&format!("queue:{}", queue.name), &format!("{kind} {}", queue.name))
+                    }),
                 );
                 let text = format("transfer {who} to which agent or queue?");
-                return Plan::Prompt(InputPrompt::choice(text, PromptPurpose::TransferConversation(id.to_owned()), items));
+                return Plan::Prompt(InputPrompt::choice(
+                    text,
+                    PromptPurpose::TransferConversation(id.to_owned()),
+                    items,
+                ));
             }
             _ => return self.no_plan(),
         };

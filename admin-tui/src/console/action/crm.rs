@@ -7,12 +7,12 @@ use strowger_api::{Case, Timestamp, ops};
 
 use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::console::app::App;
-use crate::console::prompt::{CustomerAction, InputPrompt, PromptChoice, PromptPurpose};
+use crate::console::i18n::english;
 use crate::console::keys::Verb;
 use crate::console::model::Topic;
+use crate::console::prompt::{CustomerAction, InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::{agent_label, owner_label, target_name};
-use crate::console::i18n::english;
 use crate::text;
 
 /// Builds an action that edits a case.
@@ -31,7 +31,8 @@ impl App {
         };
         let id = target.id.clone();
         let is_closed = case.state == "closed";
-        let choose = |text, action, items| Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Customer(action), items));
+        let choose =
+            |text, action, items| Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Customer(action), items));
         let prompt = |text, action| Plan::Prompt(InputPrompt::free_text(text, PromptPurpose::Customer(action)));
         match verb {
             Verb::Dial => self.plan_dial(&name, case.call_back_to.clone(), None),
@@ -40,8 +41,10 @@ impl App {
             Verb::Note => prompt(format("note for {case}"), CustomerAction::Note(id)),
             Verb::Advance => self.plan_advance(case, &name),
             Verb::Reschedule if case.call_back_at.is_some() && !is_closed => {
-                let items =
-                    [prompt_choice("call", translations.translate("callback time")), prompt_choice("close", translations.translate("case due date"))];
+                let items = [
+                    prompt_choice("call", translations.translate("callback time")),
+                    prompt_choice("close", translations.translate("case due date")),
+                ];
                 let text = format("reschedule which date of {case}?");
                 choose(text, CustomerAction::ChooseDate(id), items.to_vec())
             }
@@ -127,8 +130,8 @@ impl App {
         }
         let campaigns = self.model.campaigns.iter();
         let campaigns = campaigns.filter(|campaign| campaign.state != "over");
-        let items =
-            campaigns.map(|campaign| prompt_choice(&campaign.name, text::non_empty(&campaign.title).unwrap_or(&campaign.name)));
+        let items = campaigns
+            .map(|campaign| prompt_choice(&campaign.name, text::non_empty(&campaign.title).unwrap_or(&campaign.name)));
         let items: Vec<PromptChoice> = items.collect();
         if items.is_empty() {
             return self.refuse(english("no active campaign"));
@@ -165,7 +168,9 @@ impl App {
                 let description = format("assign {case} to {to}", &to);
                 edit_case(&description, id, json!({"owner": answer}), undo)
             }
-            CustomerAction::Note(_) | CustomerAction::DueDate(_) | CustomerAction::CallbackTime(_) if answer.is_empty() => {
+            CustomerAction::Note(_) | CustomerAction::DueDate(_) | CustomerAction::CallbackTime(_)
+                if answer.is_empty() =>
+            {
                 return self.refuse(english("no text entered"));
             }
             CustomerAction::Note(_) => {

@@ -4,11 +4,11 @@ use std::time::Instant;
 
 use strowger_api::Action;
 
-use super::{Plan, command_action, clear_override};
+use super::{Plan, clear_override, command_action};
 use crate::console::app::App;
+use crate::console::i18n::english;
 use crate::console::keys::Verb;
 use crate::console::target::Target;
-use crate::console::i18n::english;
 
 /// A day less than the longest override, to allow for clock skew.
 const UNTIL_TOGGLED_S: u64 = 365 * 86_400;

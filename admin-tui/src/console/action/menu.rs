@@ -7,17 +7,17 @@ use strowger_api::ops;
 use super::config::section_of;
 use super::{Plan, prompt_choice};
 use crate::console::app::{App, Effect};
-use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
+use crate::console::historical::HistoricalKey;
+use crate::console::i18n::with_aliases;
+use crate::console::key_priority;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use crate::console::model::Topic;
-use crate::console::key_priority;
-use crate::console::historical::HistoricalKey;
+use crate::console::prompt::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::resource::catalogue::{self, Entry};
 use crate::console::resource::invocation::Invocation;
 use crate::console::resource::rows;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
-use crate::console::i18n::with_aliases;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum MenuCommand {
@@ -46,7 +46,9 @@ impl App {
                 Some(ops::list_import::OPERATION)
             }
             // On other lists, such as the DNC list, the key would appear to import into that list.
-            (ConsoleKeyAction::Import, _) if self.listing().is_some_and(|listing| listing.entry.title != "Customer list") => {
+            (ConsoleKeyAction::Import, _)
+                if self.listing().is_some_and(|listing| listing.entry.title != "Customer list") =>
+            {
                 None
             }
             (ConsoleKeyAction::Import, _) => Some(ops::customer_import::OPERATION),
@@ -95,7 +97,9 @@ impl App {
             items.push((prompt_choice(&value, label.trim_end()), MenuCommand::Key(key_action, None)));
         }
         let keys = self.bindings_for(target.as_ref().map(|target| target.kind));
-        items.extend(keys.filter(|binding| !binding.label.is_empty()).map(|binding| self.key_item(binding, target.clone())));
+        items.extend(
+            keys.filter(|binding| !binding.label.is_empty()).map(|binding| self.key_item(binding, target.clone())),
+        );
         let generic = self.available_entries().filter(|entry| View::ALL.iter().all(|view| view.title() != entry.title));
         let (mut lists, actions): (Vec<&Entry>, Vec<&Entry>) = generic.partition(|entry| entry.table.is_some());
         // `:job` means Jobs, not Job queues.

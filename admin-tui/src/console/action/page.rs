@@ -9,12 +9,12 @@ use crate::cli::embedded_import::{FileDigest, ImportKind};
 use crate::console::app::{App, Effect, Mode};
 use crate::console::form::Form;
 use crate::console::form::job::{Job, Outcome};
+use crate::console::i18n::english;
 use crate::console::keys::{ConsoleKeyAction, find_binding};
 use crate::console::page::Page;
 use crate::console::page::history::HistoryPhase;
 use crate::console::page::import::{self, ImportPage};
 use crate::console::target::{Target, TargetKind};
-use crate::console::i18n::english;
 use crate::error::Failure;
 
 impl App {
@@ -40,7 +40,9 @@ impl App {
     pub(super) fn plan_lead_import(&self, campaigns: Vec<String>, selected: Option<String>) -> Plan {
         let translations = self.translations();
         match selected.or_else(|| campaigns.first().cloned()) {
-            Some(campaign) => Plan::OpenForm(Box::new(import::form(ImportKind::Leads, campaigns, &campaign, translations))),
+            Some(campaign) => {
+                Plan::OpenForm(Box::new(import::form(ImportKind::Leads, campaigns, &campaign, translations)))
+            }
             None => self.refuse(english("add a campaign first: press M, then N")),
         }
     }
@@ -69,7 +71,9 @@ impl App {
         };
         let is_offered = page.keys(self.is_read_only).iter().any(|((_, key), _)| *key == code);
         match (find_binding(code, None).map(|binding| binding.action), page) {
-            (Some(ConsoleKeyAction::Navigate(step)), Page::History(history)) if history.phase == HistoryPhase::Versions => {
+            (Some(ConsoleKeyAction::Navigate(step)), Page::History(history))
+                if history.phase == HistoryPhase::Versions =>
+            {
                 return history.step(step, self.last_frame.page / 2).map(Effect::Form).into_iter().collect();
             }
             (Some(ConsoleKeyAction::Navigate(step)), _) => {

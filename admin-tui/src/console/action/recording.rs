@@ -6,10 +6,10 @@ use strowger_api::ops;
 
 use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::{App, Effect, Mode};
+use crate::console::i18n::english;
 use crate::console::prompt::{InputPrompt, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
-use crate::console::i18n::english;
 use crate::error::Failure;
 
 impl App {

@@ -179,7 +179,8 @@ impl App {
 
     fn execute(&mut self, invocation: &Invocation, entered: &Arguments, form: Option<Box<Form>>) -> Vec<Effect> {
         let entry = invocation.entry;
-        let merge_arguments = |bound: &Arguments| -> Arguments { bound.clone().into_iter().chain(entered.clone()).collect() };
+        let merge_arguments =
+            |bound: &Arguments| -> Arguments { bound.clone().into_iter().chain(entered.clone()).collect() };
         if entry.table.is_some() {
             self.open_listing(entry, merge_arguments(&invocation.bound));
             return Vec::new();
@@ -187,7 +188,11 @@ impl App {
         let description = self.with_values(&invocation.label(self.translations()), entry, entered);
         let action = |bound: &Arguments, form: Option<Box<Form>>| UserAction {
             description: description.clone(),
-            request: WriteRequest::Operation(Box::new(OperationRequest { entry, arguments: merge_arguments(bound), form })),
+            request: WriteRequest::Operation(Box::new(OperationRequest {
+                entry,
+                arguments: merge_arguments(bound),
+                form,
+            })),
             undo: None,
         };
         if invocation.is_bulk {

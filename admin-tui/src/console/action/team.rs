@@ -8,10 +8,10 @@ use strowger_api::{Agent, EditOp, SiteEdit, ops};
 use super::bulk::BulkRun;
 use super::{Plan, UserAction, WriteRequest, prompt_choice};
 use crate::console::app::App;
+use crate::console::i18n::english;
 use crate::console::prompt::{InputPrompt, PromptPurpose};
 use crate::console::target::Target;
 use crate::console::views::target_name;
-use crate::console::i18n::english;
 use crate::text;
 
 /// A request holds at most 200 edits, and a move needs up to two per agent.
@@ -87,9 +87,9 @@ impl App {
         let mut items = vec![prompt_choice("", translations.translate("move to a new team"))];
         for (kind, prefix, label) in MOVES {
             let names = if kind == Move::Team { &teams } else { &queues };
-            items.extend(
-                names.iter().map(|&name| prompt_choice(&format!("{prefix}{name}"), &translations.format(label, &[("name", name)]))),
-            );
+            items.extend(names.iter().map(|&name| {
+                prompt_choice(&format!("{prefix}{name}"), &translations.format(label, &[("name", name)]))
+            }));
         }
         items.push(prompt_choice("@", translations.translate("remove from team")));
         let text = translations.format("move {who} to which team or queue?", &[("who", &subject)]);
@@ -112,7 +112,8 @@ impl App {
             let text = translations.translate("name of the new team").to_owned();
             return Plan::Prompt(InputPrompt::free_text(text, PromptPurpose::NewTeam(agents)));
         };
-        let description = translations.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
+        let description =
+            translations.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
         let planned = agents.iter().map(|target| {
             (target, self.model.agent(&target.id).map(|agent| edits(agent, kind, name)).unwrap_or_default())
         });

@@ -7,8 +7,8 @@ use super::canvas::Canvas;
 use crate::console::action::bulk::{BulkRun, Phase, StepState};
 use crate::console::app::App;
 use crate::console::grid::Tone;
-use crate::console::page::{BACK, CANCEL, CONFIRM_KEYS, PageKey};
 use crate::console::i18n::{Translations, english};
+use crate::console::page::{BACK, CANCEL, CONFIRM_KEYS, PageKey};
 use crate::text;
 
 /// Draws a summary and a line per row.

@@ -313,11 +313,8 @@ fn cluster_status(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
     let mut x = 1;
     for node in &model.nodes {
         let is_up = node.state == "up";
-        let state = if is_up && node.role == "leader" {
-            ctx.display_state(&node.role)
-        } else {
-            ctx.display_state(&node.state)
-        };
+        let state =
+            if is_up && node.role == "leader" { ctx.display_state(&node.role) } else { ctx.display_state(&node.state) };
         let tone = if is_up { Tone::Plain } else { Tone::Bad };
         let text = text::sanitise(&format!("{} {state}", node.id)).into_owned();
         x = canvas.put(area, (x, 1), &text, theme.tone(tone)) + 3;
@@ -346,7 +343,13 @@ mod tests {
     #[test]
     fn core_sections_get_lines_first_within_the_height() {
         let request = |min, max, is_core| SizeRequest { section: Section::Trend, min, max, is_core };
-        let requests = [request(2, 3, true), request(3, 5, true), request(3, 20, true), request(3, 9, false), request(3, 5, false)];
+        let requests = [
+            request(2, 3, true),
+            request(3, 5, true),
+            request(3, 20, true),
+            request(3, 9, false),
+            request(3, 5, false),
+        ];
         for (height, heights) in [
             (8, [2, 3, 3, 0, 0]),
             (10, [3, 4, 3, 0, 0]),

@@ -8,8 +8,8 @@ use super::popup::frame;
 use crate::console::app::App;
 use crate::console::form::{Field, FieldKind, Form};
 use crate::console::grid::Tone;
-use crate::console::mouse::ClickAction;
 use crate::console::i18n::Translations;
+use crate::console::mouse::ClickAction;
 use crate::text;
 
 const WIDTH_MAX: u16 = 96;

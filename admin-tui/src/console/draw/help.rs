@@ -7,10 +7,10 @@ use ratatui::style::Style;
 
 use super::canvas::{Canvas, below, strip};
 use crate::console::app::App;
+use crate::console::i18n::english;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction};
 use crate::console::target::TargetKind;
 use crate::console::view::View;
-use crate::console::i18n::english;
 use crate::text;
 
 /// The width at which no key's description is cut off.

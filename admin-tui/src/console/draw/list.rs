@@ -7,12 +7,12 @@ use ratatui::layout::Rect;
 use super::canvas::{Canvas, below, line, strip};
 use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
+use crate::console::i18n::english;
 use crate::console::model::Topic;
 use crate::console::mouse::ClickAction;
 use crate::console::resource::listing::Listing;
 use crate::console::view::{Pane, View};
 use crate::console::views::{self, Line, LineStyle};
-use crate::console::i18n::english;
 use crate::render::Align;
 use crate::text;
 

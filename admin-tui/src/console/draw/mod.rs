@@ -15,9 +15,9 @@ mod dashboard;
 mod form;
 mod gauges;
 mod help;
+mod historical;
 mod list;
 mod page;
-mod historical;
 mod popup;
 mod theme;
 
@@ -33,16 +33,16 @@ pub use theme::Theme;
 
 use super::app::{App, LastFrame, Mode};
 use super::grid::Tone;
+use super::historical::HistoricalKey;
+use super::i18n::english;
+use super::key_priority;
 use super::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use super::model::Topic;
 use super::mouse::ClickAction;
-use super::key_priority;
 use super::page::{BACK, CANCEL, CONFIRM_KEYS, ENTER, ESC};
-use super::historical::HistoricalKey;
 use super::target::TargetKind;
 use super::view::{Pane, View};
 use super::views::{percent, problem_count};
-use super::i18n::english;
 use crate::limits;
 use crate::text;
 
@@ -386,7 +386,9 @@ fn command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         all.partition(|binding| matches!(binding.action, ConsoleKeyAction::Help | ConsoleKeyAction::Command));
     let is_dashboard = app.page_stack.is_empty() && app.view == View::Overview;
     // The status line already offers undo.
-    others.retain(|binding| binding.action != ConsoleKeyAction::Undo && !(binding.action == ConsoleKeyAction::Back && is_dashboard));
+    others.retain(|binding| {
+        binding.action != ConsoleKeyAction::Undo && !(binding.action == ConsoleKeyAction::Back && is_dashboard)
+    });
     let target = app.selected(now);
     // Row commands come first, and global ones last.
     let priority = |binding: &Binding| match (binding.action, &target) {
@@ -411,10 +413,12 @@ fn command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         (ConsoleKeyAction::Do(verb), Some(target)) => Some((1, key_priority::key_priority(&app.model, verb, target)?)),
         _ => Some((2, 0)),
     };
-    let mut others: Vec<((u8, u8), &Binding)> = others.into_iter().filter_map(|binding| Some((priority(binding)?, binding))).collect();
+    let mut others: Vec<((u8, u8), &Binding)> =
+        others.into_iter().filter_map(|binding| Some((priority(binding)?, binding))).collect();
     others.sort_by_key(|(priority, _)| *priority);
     let others = others.into_iter().map(|(_, binding)| binding);
-    let columns = |binding: &Binding| text::width(binding.name) + text::width(translations.translate(binding.label)) + 3;
+    let columns =
+        |binding: &Binding| text::width(binding.name) + text::width(translations.translate(binding.label)) + 3;
     let reserved: usize = pinned.iter().map(|binding| columns(binding)).sum();
     let space = usize::from(area.width).saturating_sub(reserved);
     let mut x = 1;

@@ -5,10 +5,10 @@ use ratatui::layout::Rect;
 use super::canvas::{Canvas, below, line};
 use crate::console::app::App;
 use crate::console::grid::Tone;
+use crate::console::i18n::english;
 use crate::console::mouse::ClickAction;
 use crate::console::page::Page;
 use crate::console::page::history::{HistoryPage, HistoryPhase};
-use crate::console::i18n::english;
 use crate::text;
 
 /// Draws a page, and returns the number of lines by which it can scroll.

@@ -5,9 +5,9 @@ use ratatui::layout::Rect;
 
 use super::canvas::{Canvas, line, strip};
 use crate::console::action::UserAction;
-use crate::console::prompt::InputPrompt;
-use crate::console::mouse::ClickAction;
 use crate::console::i18n::Translations;
+use crate::console::mouse::ClickAction;
+use crate::console::prompt::InputPrompt;
 use crate::text;
 
 /// Lines kept clear of a popup, so that the key metrics and the key bar stay visible.

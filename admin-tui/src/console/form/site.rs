@@ -155,7 +155,8 @@ impl SiteForm {
         let (section, name) = (self.section.name.as_str(), info.name.as_str());
         let is_secret_file = SITE_SECRET_KEYS.contains(&key);
         let english = label(if is_secret_file { name.trim_end_matches("_file") } else { name });
-        let translated = translations.find(&format!("key.{section}.{name}")).or_else(|| translations.find(&format!("key.{name}")));
+        let translated =
+            translations.find(&format!("key.{section}.{name}")).or_else(|| translations.find(&format!("key.{name}")));
         let mut text = input_text(self.stored(key));
         if info.kind == "audio" {
             text = text.trim_start_matches(SITE_TTS_PREFIX).trim().to_owned();

@@ -80,7 +80,11 @@ impl Grid {
     /// width gained. Other views keep their minimums, so that live values do not shift the columns.
     fn reclaim_padding(&self, widths: &mut [usize], content_widths: &[usize], spare: usize) -> usize {
         let is_generic = self.rows.first().is_some_and(|row| row.target.kind == TargetKind::Resource);
-        let shortfall: usize = content_widths.iter().zip(widths.iter()).map(|(content_width, width)| content_width.saturating_sub(*width)).sum();
+        let shortfall: usize = content_widths
+            .iter()
+            .zip(widths.iter())
+            .map(|(content_width, width)| content_width.saturating_sub(*width))
+            .sum();
         if !is_generic || shortfall <= spare {
             return 0;
         }

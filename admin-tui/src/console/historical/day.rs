@@ -11,10 +11,10 @@ use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell, optional_text_cell,
     percent_cell, priority_column, right, row, text_cell,
 };
+use crate::console::i18n::english;
 use crate::console::target::TargetKind;
 use crate::console::view::View;
 use crate::console::views::{ViewContext, agent_label};
-use crate::console::i18n::english;
 use crate::text;
 
 /// The columns of queues, and of one queue's hours.
@@ -133,8 +133,10 @@ pub(super) fn grid(ctx: &ViewContext<'_>, view: View) -> Grid {
             Grid::new(&POOLS, rows, ctx.translations)
         }
         (View::Staffing, true) => {
-            let staffed =
-                selected_pool(ctx).into_iter().flatten().filter(|interval| interval.scheduled > 0.0 || interval.needed > Some(0));
+            let staffed = selected_pool(ctx)
+                .into_iter()
+                .flatten()
+                .filter(|interval| interval.scheduled > 0.0 || interval.needed > Some(0));
             Grid::new(&COVERAGE, staffed.map(coverage_row).collect(), ctx.translations)
         }
         (_, false) => {
@@ -175,9 +177,9 @@ pub fn charts(ctx: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
             std::iter::successors(Some(day.timestamp()), |at| at.checked_add(SignedDuration::from_hours(1)).ok());
         let bars = hours.take_while(|at| *at < end).map(|at| {
             let hour = at.as_millisecond()..at.as_millisecond() + 3_600_000;
-            let found = stored
-                .iter()
-                .find(|stats| stats.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from)));
+            let found = stored.iter().find(|stats| {
+                stats.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from))
+            });
             let tone = match found.filter(|_| is_percent && view == View::QueueStatistics) {
                 Some(stats) if misses_goal(ctx, stats) => Tone::Bad,
                 Some(_) => Tone::Good,

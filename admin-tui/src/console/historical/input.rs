@@ -7,9 +7,9 @@ use jiff::civil::Date;
 
 use super::{HistoricalData, HistoricalModel, add_days, ladder, replay};
 use crate::console::app::{App, Mode};
-use crate::console::prompt::{InputPrompt, PromptPurpose};
 use crate::console::keys::ConsoleKeyAction;
 use crate::console::model::Topic;
+use crate::console::prompt::{InputPrompt, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::{Pane, View};
 use crate::text;

@@ -30,7 +30,9 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         (Some(HistoricalData::Rejected(reason)), _) => wrapped(reason, Tone::Warn),
         // The placeholder targets the first step; otherwise the input guard would mistake the response for a moved
         // selection.
-        (_, None) => vec![line(ctx.translate("loading…"), Tone::Dim).with_target(TargetKind::Ladder, &format!("{id}#0"))],
+        (_, None) => {
+            vec![line(ctx.translate("loading…"), Tone::Dim).with_target(TargetKind::Ladder, &format!("{id}#0"))]
+        }
         _ => wrapped(ctx.translate("loading…"), Tone::Dim),
     }
 }
@@ -85,7 +87,11 @@ fn full_text(step: &LadderStep) -> Vec<Line> {
     let fields = fields.map(|(name, value)| format!("{name}: {}", crate::render::cell(name, value)));
     let body = step.text.as_ref().unwrap_or(&step.what).lines().map(str::to_owned);
     body.chain(fields)
-        .flat_map(|body_line| if body_line.is_empty() { vec![line("", Tone::Plain)] } else { wrapped(&body_line, Tone::Plain) })
+        .flat_map(
+            |body_line| {
+                if body_line.is_empty() { vec![line("", Tone::Plain)] } else { wrapped(&body_line, Tone::Plain) }
+            },
+        )
         .collect()
 }
 

@@ -9,10 +9,10 @@ use super::HistoricalModel;
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, priority_column, right, row, text_cell,
 };
+use crate::console::i18n::english;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::{ViewContext, agent_label, agent_tone};
-use crate::console::i18n::english;
 
 pub static COLUMNS: [Column; 7] = [
     left("NAME", 17),
@@ -80,7 +80,8 @@ pub(super) fn agent_target(historical: &HistoricalModel, id: &str) -> Option<Tar
 
 fn wait_row(ctx: &ViewContext<'_>, wait: &ReplayWait) -> Row {
     let (contact, result) = (&wait.contact, wait.result.as_deref());
-    let result_label = result.map(|result| ctx.format("then {result}", &[("result", ctx.display_state(result).as_str())]));
+    let result_label =
+        result.map(|result| ctx.format("then {result}", &[("result", ctx.display_state(result).as_str())]));
     let tone = Tone::Bad.when(matches!(result, Some("abandoned" | "node_lost")));
     let cells = vec![
         text_cell(&contact_label(ctx, contact)),

@@ -7,10 +7,10 @@ use strowger_api::{SearchKind, SearchPage, ops};
 use super::HistoricalData;
 use crate::client::Client;
 use crate::console::grid::{Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, row, text_cell};
+use crate::console::i18n::english;
 use crate::console::target::TargetKind;
 use crate::console::view::View;
 use crate::console::views::ViewContext;
-use crate::console::i18n::english;
 use crate::error::Failure;
 
 /// Results per page. Each transcript among them takes another request.
@@ -20,7 +20,8 @@ pub static COLUMNS: [Column; 5] =
     [left("WHEN", 16), left("TYPE", 12), priority_column("TEXT", 40), left("AGENT", 10), left("QUEUE", 8)];
 
 pub(super) fn path(terms: &str, cursor: Option<&String>) -> Option<String> {
-    let request = ops::history_search().param("q", terms).param("last", PAGE_SIZE).params(&[("before", cursor.cloned())]);
+    let request =
+        ops::history_search().param("q", terms).param("last", PAGE_SIZE).params(&[("before", cursor.cloned())]);
     (!terms.is_empty()).then(|| request.to_string())
 }
 

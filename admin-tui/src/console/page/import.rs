@@ -221,8 +221,11 @@ impl ImportPage {
                 counts.collect::<Vec<_>>().join(" · ")
             }
         };
-        let mut lines =
-            vec![(translations.translate(status).to_owned(), tone), (detail, Tone::Plain), (String::new(), Tone::Plain)];
+        let mut lines = vec![
+            (translations.translate(status).to_owned(), tone),
+            (detail, Tone::Plain),
+            (String::new(), Tone::Plain),
+        ];
         if self.is_dry_run {
             let row = |cells: [&str; 3]| text::fit_row(cells, [20, 16, width.saturating_sub(38)]);
             let headings = [english("FILE COLUMN"), english("READ AS"), english("FIRST ROWS")];

@@ -166,7 +166,8 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
     let key = split_words(hints!(operation, Key).next().or(default_key).or(Some(fields.first()?.as_str())));
     let columns = fields.iter().enumerate().map(|(index, field)| {
         // The catalogue is built once, so the leak is bounded.
-        let heading: &'static str = labels::field_in_row(field, fields.iter(), &Translations::default()).to_uppercase().leak();
+        let heading: &'static str =
+            labels::field_in_row(field, fields.iter(), &Translations::default()).to_uppercase().leak();
         match kind(field) {
             Some(FieldKind::Integer | FieldKind::Number) => right(heading, 4),
             Some(FieldKind::Bool) => left(heading, 3),
@@ -194,7 +195,9 @@ impl Entry {
     /// Whether the response is just the resource, as a `GET` would return it.
     pub fn returns_resource(&self) -> bool {
         all().any(|entry| {
-            !entry.is_mutating() && entry.response == self.response && subject(entry.operation) == subject(self.operation)
+            !entry.is_mutating()
+                && entry.response == self.response
+                && subject(entry.operation) == subject(self.operation)
         })
     }
 
@@ -268,7 +271,8 @@ impl Entry {
         if action.tag.is_some() && action.inputs.first()?.name != input.name {
             return None;
         }
-        let applies = input.is_required || action.table.is_some() || (is_related && self.create_action() != Some(action));
+        let applies =
+            input.is_required || action.table.is_some() || (is_related && self.create_action() != Some(action));
         let id = &row[self.key().first()?];
         applies.then(|| Arguments::from_iter([(input.name.clone(), id.clone())]))
     }

@@ -61,8 +61,8 @@ impl Invocation {
                     Location::File => english("The path of a file on this computer."),
                     _ => input.description.as_str(),
                 };
-                let label =
-                    labels::path_subject(self.entry, input, translations).unwrap_or_else(|| labels::input(input, translations));
+                let label = labels::path_subject(self.entry, input, translations)
+                    .unwrap_or_else(|| labels::input(input, translations));
                 let field = Field::new(&input.name, &label, kind)
                     .hint(hint)
                     .choices(input.choices.clone())

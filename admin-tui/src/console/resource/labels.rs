@@ -15,7 +15,11 @@ pub fn field(name: &str, translations: &Translations) -> String {
 }
 
 /// Like [`field`], but distinguishes `why` from `reason` when a row has both.
-pub fn field_in_row<'n>(name: &str, mut fields: impl Iterator<Item = &'n String>, translations: &Translations) -> String {
+pub fn field_in_row<'n>(
+    name: &str,
+    mut fields: impl Iterator<Item = &'n String>,
+    translations: &Translations,
+) -> String {
     let is_cause = name == "why" && fields.any(|field| field == "reason");
     field(if is_cause { "cause" } else { name }, translations)
 }

@@ -8,8 +8,8 @@ use super::catalogue::Entry;
 use super::invocation::request_target;
 use super::{Arguments, plain_text};
 use crate::console::app::Position;
-use crate::console::scheduler::Freshness;
 use crate::console::form::FieldKind;
+use crate::console::scheduler::Freshness;
 
 const PAGE_ROWS: usize = 100;
 /// Rows requested from a list that has a limit but no cursor.

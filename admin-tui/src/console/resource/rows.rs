@@ -22,9 +22,14 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
         TargetKind::Callback => ("Callbacks", json!(model.callbacks.iter().find(|callback| callback.id == id))),
         TargetKind::Mailbox => ("Voicemail", json!(model.mailboxes.iter().find(|mailbox| mailbox.name == id))),
         TargetKind::Message => ("Voicemail messages", json!(model.messages.iter().find(|message| message.id == id))),
-        TargetKind::Conversation => ("Conversations", json!(model.conversations.iter().find(|conversation| conversation.id == id))),
+        TargetKind::Conversation => {
+            ("Conversations", json!(model.conversations.iter().find(|conversation| conversation.id == id)))
+        }
         TargetKind::Phone => {
-            let phone = model.phones.iter().find(|registration| format!("{} {}", registration.extension, registration.contact) == id)?;
+            let phone = model
+                .phones
+                .iter()
+                .find(|registration| format!("{} {}", registration.extension, registration.contact) == id)?;
             ("Phones", json!(phone))
         }
         TargetKind::Node => ("Nodes", json!(model.nodes.iter().find(|node| node.id == id))),
@@ -36,7 +41,9 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
         TargetKind::Campaign => ("Campaigns", json!(model.campaign(id))),
         TargetKind::LeadList => ("Lead lists", json!(model.lead_list(id)?)),
         TargetKind::Task => ("Tasks", json!(model.find_task(id))),
-        TargetKind::Segment => ("Segment list", json!(model.funnel.segments.segments.iter().find(|segment| segment.name == id))),
+        TargetKind::Segment => {
+            ("Segment list", json!(model.funnel.segments.segments.iter().find(|segment| segment.name == id)))
+        }
         _ => return None,
     };
     let list = catalogue::list(title)?;

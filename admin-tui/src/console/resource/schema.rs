@@ -93,7 +93,8 @@ impl Schema {
         if let Some(component) = ref_name(schema).and_then(|name| self.components.get(name)) {
             return component;
         }
-        let mut options = items(&schema["oneOf"]).chain(items(&schema["anyOf"])).filter(|value| value["type"] != "null");
+        let mut options =
+            items(&schema["oneOf"]).chain(items(&schema["anyOf"])).filter(|value| value["type"] != "null");
         match (options.next(), options.next()) {
             (Some(only), None) => self.resolve(only),
             _ => schema,

@@ -5,10 +5,10 @@ use strowger_api::{Action, Campaign, CampaignDryRun, CaseCount, Task, TaskAttemp
 use super::*;
 use crate::console::action::WriteRequest;
 use crate::console::app::Mode;
+use crate::console::dry_run::DryRunPage;
 use crate::console::model::{CallReasons, CustomerRecords, FunnelData, PathResponse};
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
-use crate::console::dry_run::DryRunPage;
 use crate::limits;
 
 const SIZE: (u16, u16) = (80, 24);
@@ -134,7 +134,10 @@ pub(super) fn responses() -> Vec<TopicResponse> {
             products: count("WM-7", "Washing machine 7"),
         }),
         TopicResponse::Campaigns(campaigns()),
-        TopicResponse::Tasks(PathResponse::new(&paths::tasks(&list), from_json(json!({ "tasks": tasks, "next": null })))),
+        TopicResponse::Tasks(PathResponse::new(
+            &paths::tasks(&list),
+            from_json(json!({ "tasks": tasks, "next": null })),
+        )),
         TopicResponse::Task(Box::new(task("task_1", "王伟", "again"))),
         TopicResponse::Funnel(Box::new(funnel())),
         TopicResponse::Versions(PathResponse::new(&paths::versions(&customer), from_json(versions))),
@@ -393,7 +396,9 @@ fn undo_restores_the_previous_callback_time() {
 fn fetch_paths(effects: &[Effect]) -> Vec<String> {
     let paths = effects.iter().filter_map(|effect| match effect {
         Effect::Fetch(request) => Some(request.path.clone()),
-        Effect::Execute(_) | Effect::Link(_) | Effect::Form(_) | Effect::Copy(_) | Effect::Browse(_) | Effect::Quit => None,
+        Effect::Execute(_) | Effect::Link(_) | Effect::Form(_) | Effect::Copy(_) | Effect::Browse(_) | Effect::Quit => {
+            None
+        }
     });
     paths.collect()
 }

@@ -51,8 +51,12 @@ fn agent_and_call_actions() -> Vec<(&'static str, Action, Option<Action>)> {
     let first = || owned("call_1");
     let ready = Action::AgentReady { agent: agent() };
     let paused = |agent: &str, reason: &str| Action::AgentPause { agent: owned(agent), reason: owned(reason) };
-    let listen =
-        |mode: &str| Action::CallMonitor { call: first(), at: owned("1000"), mode: Some(owned(mode)), whisper_to: None };
+    let listen = |mode: &str| Action::CallMonitor {
+        call: first(),
+        at: owned("1000"),
+        mode: Some(owned(mode)),
+        whisper_to: None,
+    };
     let weight = |weight| Action::CallPrioritize { call: call(), weight };
     let sign_in = |extension| Action::AgentSignIn { agent: agent(), extension };
     let (sign_out, to) = (Action::AgentSignOut { agent: agent() }, owned("1005"));
@@ -159,8 +163,10 @@ fn destructive_actions_need_confirmation() {
 #[test]
 fn help_request_alarm_targets_the_agent() {
     let mut console = TestConsole::new();
-    let dashboard =
-        Dashboard { alarms: from_json(json!([alarm("SW0670", "agent001", "王小明 needs help: 请来一下")])), ..dashboard(0) };
+    let dashboard = Dashboard {
+        alarms: from_json(json!([alarm("SW0670", "agent001", "王小明 needs help: 请来一下")])),
+        ..dashboard(0)
+    };
     console.respond(TopicResponse::Dashboard(Box::new(dashboard)));
     let effects = console.keys("7l1000\n");
     let request = console.complete_action(effects);

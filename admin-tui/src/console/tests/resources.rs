@@ -8,14 +8,14 @@ use super::*;
 use crate::console::action::menu::MenuCommand;
 use crate::console::action::{UserAction, WriteRequest};
 use crate::console::app::Mode;
-use crate::console::prompt::PromptPurpose;
 use crate::console::form::FieldKind;
+use crate::console::i18n::Languages;
 use crate::console::model::PathResponse;
+use crate::console::prompt::PromptPurpose;
 use crate::console::resource::catalogue::{self, Entry};
 use crate::console::resource::invocation::{Invocation, request_target};
 use crate::console::resource::labels;
 use crate::console::resource::permissions::Permissions;
-use crate::console::i18n::Languages;
 
 impl TestConsole {
     fn list_path(&self) -> String {
@@ -359,11 +359,13 @@ fn user_edit_and_delete_send_the_displayed_version() {
 #[test]
 fn typing_on_config_history_does_not_roll_back() {
     use crate::console::form::job::Outcome;
-    for (keys, requests, view) in [(":call history\n", 0, View::History), ("/carry", 0, View::Overview), ("r", 1, View::Overview)]
+    for (keys, requests, view) in
+        [(":call history\n", 0, View::History), ("/carry", 0, View::Overview), ("r", 1, View::Overview)]
     {
         let mut console = TestConsole::new();
-        let versions = [2, 1]
-            .map(|version| from_json(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
+        let versions = [2, 1].map(|version| {
+            from_json(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" }))
+        });
         console.send(Msg::Form(Box::new(Ok(Outcome::History(versions.into())))));
         assert_eq!((console.keys(keys).len(), console.app.view), (requests, view), "{keys}");
     }

@@ -2,13 +2,15 @@
 
 use strowger_api::{Agent, DashboardAgent};
 
-use super::{Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes, short_label, starred_label};
+use super::{
+    Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes, short_label, starred_label,
+};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell, priority_column, right, row,
     text_cell,
 };
-use crate::console::target::{Target, TargetKind};
 use crate::console::i18n::english;
+use crate::console::target::{Target, TargetKind};
 use crate::{limits, text};
 
 pub static ATTENTION_COLUMNS: [Column; 4] =
@@ -54,7 +56,9 @@ pub fn attention_grid(ctx: &ViewContext<'_>) -> Grid {
         ];
         row(TargetKind::Agent, &agent.id, cells).urgent(agent.is_urgent)
     });
-    let is_unflagged = |agent: &&Agent| agent.state != "signed_out" && notices.iter().all(|dashboard_agent| dashboard_agent.id != agent.id);
+    let is_unflagged = |agent: &&Agent| {
+        agent.state != "signed_out" && notices.iter().all(|dashboard_agent| dashboard_agent.id != agent.id)
+    };
     let others = ctx.model.agents.iter().filter(is_unflagged);
     let mut others: Vec<&Agent> = others.take(limits::OVERVIEW_AGENTS_MAX).collect();
     others.sort_by_cached_key(|agent| (agent.state == "ready", text::natural_key(&agent.id)));

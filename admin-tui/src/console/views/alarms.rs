@@ -4,14 +4,14 @@
 use strowger_api::{Alarm, DashboardQueue};
 
 use super::campaigns::CAMPAIGN_IDLE;
-use super::cdrs::{WRITE_BACK_FAILING, REPORT_MISSING};
+use super::cdrs::{REPORT_MISSING, WRITE_BACK_FAILING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped};
 use crate::console::grid::{Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell};
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
-use crate::console::i18n::english;
 use crate::text;
 
 /// Alarm code: an agent requests help.
@@ -41,7 +41,10 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
 pub fn problem_count(model: &Model) -> usize {
     let has_new_voicemail = model.mailboxes.iter().any(|mailbox| mailbox.new > 0);
     let follow_ups = usize::from(has_new_voicemail) + usize::from(model.dashboard.abandoned_callers > 0);
-    model.dashboard.alarms.len() + below_goal(model).count() + follow_ups + usize::from(conversations_waiting(model) > 0)
+    model.dashboard.alarms.len()
+        + below_goal(model).count()
+        + follow_ups
+        + usize::from(conversations_waiting(model) > 0)
 }
 
 fn conversations_waiting(model: &Model) -> u64 {
@@ -60,18 +63,18 @@ fn below_goal(model: &Model) -> impl Iterator<Item = GoalBreach<'_>> {
     model.dashboard.queues.iter().filter_map(|queue| {
         let recent = queue.half_hour.as_ref()?;
         let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
-        let has_alarm = model
-            .dashboard
-            .alarms
-            .iter()
-            .any(|alarm| entity_kind(&alarm.code) == Some(TargetKind::Queue) && alarm.entities.contains(&queue.name));
+        let has_alarm =
+            model.dashboard.alarms.iter().any(|alarm| {
+                entity_kind(&alarm.code) == Some(TargetKind::Queue) && alarm.entities.contains(&queue.name)
+            });
         let is_below_goal = recent.offered >= SAMPLE_SIZE_MIN && level < goal;
         (is_below_goal && !has_alarm).then_some(GoalBreach { queue, level, goal })
     })
 }
 
 fn goal_row(ctx: &ViewContext<'_>, breach: &GoalBreach<'_>) -> Row {
-    let values = [("queue", breach.queue.name.clone()), ("level", percent(breach.level)), ("goal", percent(breach.goal))];
+    let values =
+        [("queue", breach.queue.name.clone()), ("level", percent(breach.level)), ("goal", percent(breach.goal))];
     let description = ctx.format("{queue}: service level {level} in the last 30 minutes, goal {goal}", &values);
     let cells = vec![
         text_cell(&description).tone(Tone::Warn),
@@ -131,14 +134,16 @@ pub fn has_call_alarms(model: &Model) -> bool {
 
 pub fn for_agent(ctx: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     let alarms = ctx.model.dashboard.alarms.iter();
-    let matching = alarms
-        .filter(|alarm| entity_kind(&alarm.code) == Some(TargetKind::Agent) && alarm.entities.iter().any(|entity| entity == agent));
-    matching.flat_map(|alarm| {
-        // The translation would omit the agent's own message.
-        let (what, next) = (wrapped(&alarm.what), localised_texts(ctx, alarm).1);
-        what.into_iter().chain(wrapped(&next))
-    })
-    .collect()
+    let matching = alarms.filter(|alarm| {
+        entity_kind(&alarm.code) == Some(TargetKind::Agent) && alarm.entities.iter().any(|entity| entity == agent)
+    });
+    matching
+        .flat_map(|alarm| {
+            // The translation would omit the agent's own message.
+            let (what, next) = (wrapped(&alarm.what), localised_texts(ctx, alarm).1);
+            what.into_iter().chain(wrapped(&next))
+        })
+        .collect()
 }
 
 /// Rows for customers awaiting follow-up; these are not alarms.

@@ -7,8 +7,8 @@ use super::calls::{name, position_cell, tone};
 use super::customer_details::interaction_lines;
 use super::{Line, ViewContext, field, heading, starred_label};
 use crate::console::grid::{Tone, duration_cell, optional_text_cell, text_cell};
-use crate::console::target::TargetKind;
 use crate::console::i18n::english;
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// Below this MOS, many users are dissatisfied (ITU-T G.109).
@@ -39,7 +39,8 @@ pub fn party_lines(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         return Vec::new();
     };
     let mut lines = vec![heading(&name(ctx.model, id).unwrap_or_default())];
-    let (external_name, number) = if call.is_outbound { (&call.to_name, &call.to) } else { (&call.from_name, &call.from) };
+    let (external_name, number) =
+        if call.is_outbound { (&call.to_name, &call.to) } else { (&call.from_name, &call.from) };
     if let Some(customer) = &call.customer {
         let who = starred_label(call.tier.as_ref(), external_name.as_deref(), number);
         let tier = call.tier.iter().map(String::as_str);
@@ -156,9 +157,9 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
+    use crate::console::i18n::Translations;
     use crate::console::model::Model;
     use crate::console::views::LineStyle;
-    use crate::console::i18n::Translations;
 
     #[test]
     fn audio_line_lists_only_available_metrics() {

@@ -82,7 +82,8 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
 
 /// The external party's number: the callee on outbound calls, otherwise the caller.
 pub(super) fn external_number(call: &Call) -> &str {
-    let (current, original) = if call.is_outbound { (&call.current_to, &call.to) } else { (&call.current_from, &call.from) };
+    let (current, original) =
+        if call.is_outbound { (&call.current_to, &call.to) } else { (&call.current_from, &call.from) };
     current.as_ref().map_or(original.as_str(), |current| current.number.as_str())
 }
 

@@ -6,11 +6,11 @@ use super::cases::{agent_display_name, indented};
 use super::cdrs::alarm_lines;
 use super::{Line, ViewContext, campaign_live, field, heading, party_label, plain, styled, wrapped};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, number_cell, right, row, text_cell as cell};
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
-use crate::console::i18n::english;
 use crate::text;
 
 /// Alarm code: no agents are dialling for a campaign.

@@ -2,14 +2,16 @@
 
 use strowger_api::{Case, CaseCount, HistoricalVersion, Timestamp};
 
-use super::{LINE_WIDTH, Line, ViewContext, agent_label, field, heading, party_label, plain, short_name, styled, wrapped};
-use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, formatted_cell, right, row, text_cell as cell,
+use super::{
+    LINE_WIDTH, Line, ViewContext, agent_label, field, heading, party_label, plain, short_name, styled, wrapped,
 };
+use crate::console::grid::{
+    Cell, Column, Grid, Tone, formatted_cell, left, number_cell, optional_text_cell, right, row, text_cell as cell,
+};
+use crate::console::i18n::Translations;
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
-use crate::console::i18n::Translations;
 use crate::{limits, text};
 
 /// Deadlines closer than this are highlighted.

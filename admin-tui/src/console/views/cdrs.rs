@@ -5,11 +5,11 @@ use strowger_api::Alarm;
 use super::cases::{agent_display_name, indented};
 use super::{Line, ViewContext, heading, party_label, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, duration_cell, left, optional_text_cell, formatted_cell, right, row, text_cell as cell,
+    Column, Grid, duration_cell, formatted_cell, left, optional_text_cell, right, row, text_cell as cell,
 };
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
-use crate::console::i18n::english;
 use crate::limits;
 
 /// Alarm code: a report is missing.

@@ -9,9 +9,9 @@ use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, percent_cell, priority_column,
     right, row, text_cell,
 };
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
-use crate::console::i18n::english;
 use crate::{limits, text};
 
 pub static COLUMNS: [Column; 6] = [
@@ -75,7 +75,9 @@ pub fn channels(ctx: &ViewContext<'_>) -> Grid {
 /// The open conversations of a queue's channel.
 pub fn channel_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let (channel, queue) = id.split_once(':').unwrap_or_default();
-    let matching = by_urgency(ctx).into_iter().filter(|conversation| conversation.channel == channel && conversation.queue == queue);
+    let matching = by_urgency(ctx)
+        .into_iter()
+        .filter(|conversation| conversation.channel == channel && conversation.queue == queue);
     let lines = matching.map(|conversation| {
         plain(&format!("{} {}", text::fit(&party(conversation), 24), state(ctx, conversation).text))
             .with_target(TargetKind::Conversation, &conversation.id)
@@ -98,7 +100,8 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
         row(TargetKind::Conversation, &conversation.id, cells).with_alias(Some(conversation.address.as_str()))
     });
     let longest = ctx.model.conversations.len().max(ctx.model.message_problems.len());
-    Grid::new(&COLUMNS, problems.chain(open).collect(), ctx.translations).truncated(longest >= limits::CONVERSATIONS_SHOWN)
+    Grid::new(&COLUMNS, problems.chain(open).collect(), ctx.translations)
+        .truncated(longest >= limits::CONVERSATIONS_SHOWN)
 }
 
 fn by_urgency<'a>(ctx: &ViewContext<'a>) -> Vec<&'a Conversation> {
@@ -140,7 +143,10 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
     let id = id.split('.').next()?;
     let mut conversations = model.conversations.iter().chain([&model.transcript.conversation]);
     let problem = model.message_problems.iter().find(|problem| problem.interaction == id);
-    conversations.find(|conversation| conversation.id == id).map(party).or(problem.map(|problem| problem.address.clone()))
+    conversations
+        .find(|conversation| conversation.id == id)
+        .map(party)
+        .or(problem.map(|problem| problem.address.clone()))
 }
 
 /// The assigned agent, or the wait reason.

@@ -135,8 +135,7 @@ pub fn global_search(ctx: &ViewContext<'_>, filter: &str) -> Grid {
         row(TargetKind::Agent, &agent.id, cells)
     });
     let queues = model.dashboard.queues.iter().map(|queue| {
-        let cells =
-            vec![text_cell(&queue.name), text_cell(ctx.translate("queue")), none(), number_cell(queue.waiting)];
+        let cells = vec![text_cell(&queue.name), text_cell(ctx.translate("queue")), none(), number_cell(queue.waiting)];
         row(TargetKind::Queue, &queue.name, cells)
     });
     let calls = model.calls.iter().map(|call| {

@@ -7,10 +7,10 @@ use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, left, number_cell, optional_number_cell, optional_text_cell, percent_cell, right,
     row, text_cell as cell,
 };
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::TargetKind;
-use crate::console::i18n::english;
 use crate::text;
 
 pub static COLUMNS: [Column; 6] = [

@@ -23,7 +23,10 @@ pub(super) fn section(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
         let (name, state) = (fit(&sanitise(&list.name), 18), fit(&ctx.scoped_state_label("list", &list.state), 8));
         let remaining = ctx.format("{n} left", &[("n", list.open)]);
         let text = format!("{name} {state} {}  {remaining}", progress(list.attempted, list.leads));
-        lines.push(styled(cell(&text).tone(tone(list))).with_target(TargetKind::LeadList, &format!("{campaign}/{}", list.name)));
+        lines.push(
+            styled(cell(&text).tone(tone(list)))
+                .with_target(TargetKind::LeadList, &format!("{campaign}/{}", list.name)),
+        );
     }
     lines.extend(results(ctx, &lists));
     lines

@@ -2,9 +2,9 @@
 
 use super::{Line, ViewContext, heading, plain, styled};
 use crate::console::grid::{Column, Grid, Tone, left, number_cell, right, row, text_cell};
+use crate::console::i18n::english;
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
-use crate::console::i18n::english;
 use crate::text;
 
 pub static COLUMNS: [Column; 4] = [left("MAILBOX", 12), left("TYPE", 9), right("NEW", 7), right("OLD", 5)];

@@ -7,22 +7,22 @@ mod call;
 mod calls;
 mod campaign_live;
 mod campaigns;
-mod customer_details;
 mod cases;
+mod cdrs;
 mod conversations;
+mod customer_details;
 mod customers;
+mod funnel;
 mod history;
 mod lead_lists;
-mod telephony;
 mod mailboxes;
 mod nodes;
 mod outcomes;
 mod queues;
 mod resource;
 mod reviews;
-mod funnel;
-mod cdrs;
 mod targets;
+mod telephony;
 mod trunks;
 
 use std::collections::HashMap;
@@ -33,10 +33,10 @@ pub use self::alarms::{has_call_alarms, problem_count, unacknowledged};
 pub use self::cases::owner_label;
 pub use self::nodes::gauges;
 use super::grid::{Cell, Grid, Row, Tone, optional_text_cell, text_cell as cell};
+use super::i18n::{Translations, english};
 use super::model::{Model, Topic};
 use super::target::{HasTarget, Target, TargetKind};
 use super::view::{Pane, View};
-use super::i18n::{Translations, english};
 use crate::text;
 
 #[derive(Clone, Copy, Debug)]

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{LINE_WIDTH, Line, ViewContext, field, heading, plain, cdrs, wrapped};
+use super::{LINE_WIDTH, Line, ViewContext, cdrs, field, heading, plain, wrapped};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, priority_column, row, text_cell};
 use crate::console::model::Model;
 use crate::console::resource::{catalogue, labels, rows};
@@ -37,7 +37,10 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     grid.headings = table
         .fields
         .iter()
-        .map(|name| labels::field_in_row(name, table.properties.iter().map(|property| &property.name), ctx.translations).to_uppercase())
+        .map(|name| {
+            labels::field_in_row(name, table.properties.iter().map(|property| &property.name), ctx.translations)
+                .to_uppercase()
+        })
         .collect();
     grid.truncated(listing.has_more())
 }
@@ -46,7 +49,8 @@ fn index(ctx: &ViewContext<'_>) -> Grid {
     let mut lists: Vec<_> = catalogue::lists().filter(|list| ctx.model.permissions.allows(list.operation)).collect();
     lists.sort_by_key(|list| list.title.to_lowercase());
     let rows = lists.into_iter().map(|list| {
-        let cells = vec![text_cell(labels::title(list, ctx.translations)), text_cell(list.operation.path).tone(Tone::Dim)];
+        let cells =
+            vec![text_cell(labels::title(list, ctx.translations)), text_cell(list.operation.path).tone(Tone::Dim)];
         row(TargetKind::List, &list.title, cells)
     });
     Grid::new(&INDEX, rows.collect(), ctx.translations)
@@ -66,7 +70,9 @@ fn value_cell(ctx: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let rendered = render::cell(name, value);
     match value {
         Value::String(time) if labels::is_time(name) => ctx.time_cell(time),
-        Value::String(_) if matches!(name, "state" | "status") => text_cell(&labels::state(&rendered, ctx.translations)),
+        Value::String(_) if matches!(name, "state" | "status") => {
+            text_cell(&labels::state(&rendered, ctx.translations))
+        }
         Value::String(_) => text_cell(labels::value(name, &rendered, ctx.translations)),
         Value::Bool(_) => text_cell(ctx.translate(&rendered)),
         Value::Number(number) => {

@@ -65,10 +65,13 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         },
         heading(&review.form.title),
     ];
-    let criteria = review.form.criteria.iter().map(|criterion| format!("{}  {}", ratings(review, criterion), criterion.title));
+    let criteria =
+        review.form.criteria.iter().map(|criterion| format!("{}  {}", ratings(review, criterion), criterion.title));
     lines.extend(criteria.flat_map(|text| wrapped(text.trim())));
-    let scores =
-        review.evaluations.iter().map(|evaluation| format!("{}: {} {}", evaluation.by, percent(evaluation.score_permille), evaluation.feedback));
+    let scores = review
+        .evaluations
+        .iter()
+        .map(|evaluation| format!("{}: {} {}", evaluation.by, percent(evaluation.score_permille), evaluation.feedback));
     let replies = review
         .replies
         .iter()

@@ -4,8 +4,8 @@ use strowger_api::{Hours, Registration, Timestamp};
 
 use super::{Line, ViewContext, heading};
 use crate::console::grid::{Column, Grid, Tone, left, optional_text_cell, row, text_cell};
-use crate::console::target::TargetKind;
 use crate::console::i18n::english;
+use crate::console::target::TargetKind;
 use crate::text;
 
 pub static PHONES: [Column; 5] =

@@ -87,9 +87,9 @@ mod tests {
     use strowger_api::Destination;
 
     use super::*;
+    use crate::console::i18n::Translations;
     use crate::console::model::{Model, TopicResponse};
     use crate::console::views::LineStyle;
-    use crate::console::i18n::Translations;
 
     fn trunk(name: &str, state: &str) -> Trunk {
         Trunk {

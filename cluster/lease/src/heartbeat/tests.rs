@@ -111,7 +111,11 @@ impl Nodes {
                 link.push_back(InFlight { arrives: self.now + self.latency_ms, from: *incarnation, to, heartbeat });
             }
             let is_reachable = is_open && !self.cut.contains(&(node, other));
-            if self.now.is_multiple_of(5) && tracker.is_overdue(other, now) && tracker.take_probe(other, now) && is_reachable {
+            if self.now.is_multiple_of(5)
+                && tracker.is_overdue(other, now)
+                && tracker.take_probe(other, now)
+                && is_reachable
+            {
                 tracker.on_probe_response(other, now);
             }
         }
@@ -207,7 +211,8 @@ fn voters_stalled_while_a_partition_heals_do_not_report() {
 fn ack_with_future_timestamp_grants_no_lease() {
     let mut nodes = Nodes::new(3);
     nodes.isolate(1);
-    let from_future = Heartbeat { ack: Some(at(nodes.now + 60_000)), ..nodes.tracker(2).next_heartbeat(1, 1, at(nodes.now)) };
+    let from_future =
+        Heartbeat { ack: Some(at(nodes.now + 60_000)), ..nodes.tracker(2).next_heartbeat(1, 1, at(nodes.now)) };
     let now = at(nodes.now);
     nodes.tracker(1).on_heartbeat(2, 1, from_future, Duration::ZERO, now);
     assert!(nodes.until_reported(1).is_some());

@@ -13,9 +13,9 @@ mod decoder;
 pub mod names;
 pub mod optional_bytes;
 pub mod strict;
+mod strings;
 #[cfg(test)]
 mod tests;
-mod strings;
 mod token;
 
 use std::cell::Cell;

@@ -157,7 +157,9 @@ mod tests {
         Unit,
         Named(String, u64),
         #[serde(rename = "Kept")]
-        Noted { note: Option<String> },
+        Noted {
+            note: Option<String>,
+        },
     }
 
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -12,8 +12,8 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{LegRole, LegRow};
 use strowger_model::crm::lead;
 use strowger_model::ids::{CallId, CustomerId, QueueName};
-use strowger_model::statistics::statement::BillingTerms;
 use strowger_model::statistics::counters::StatsEvent;
+use strowger_model::statistics::statement::BillingTerms;
 use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;
@@ -108,11 +108,17 @@ impl<'a> CallDigest<'a> {
             campaign: attribution.campaign.map(|name| name.as_str()),
             campaign_queue: attribution.campaign_queue.map(QueueName::as_str),
             dials: cdr.dials(),
-            outbound: events.filter(|event| matches!(event, StatsEvent::Outbound { .. } | StatsEvent::OutboundWrapUpTime(_))).collect(),
+            outbound: events
+                .filter(|event| matches!(event, StatsEvent::Outbound { .. } | StatsEvent::OutboundWrapUpTime(_)))
+                .collect(),
             customer: outcomes.first().and_then(|_| customer()),
             outcomes: outcomes
                 .into_iter()
-                .map(|outcome| OutcomeDigest { name: outcome.name.into(), queue: outcome.queue, is_direct: outcome.client.is_some() })
+                .map(|outcome| OutcomeDigest {
+                    name: outcome.name.into(),
+                    queue: outcome.queue,
+                    is_direct: outcome.client.is_some(),
+                })
                 .collect(),
             legs: cdr.legs.iter().filter_map(|leg| TrunkLeg::new(cdr, leg)).collect(),
         }

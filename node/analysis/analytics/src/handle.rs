@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 pub use self::peer::PeerRequest;
-use crate::feed::{ReportingDbError, Progress, limits};
+use crate::feed::{Progress, ReportingDbError, limits};
 use crate::postgres::PostgresReplica;
 use crate::sqlite::SqliteReplica;
 

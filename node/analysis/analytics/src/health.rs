@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use strowger_api::ReportingCopy;
 
-use crate::feed::{ReportingDbError, Progress, limits};
+use crate::feed::{Progress, ReportingDbError, limits};
 
 #[derive(Default)]
 pub(crate) struct Health {

@@ -15,5 +15,5 @@ pub mod statistics;
 
 pub mod tables;
 
-pub use self::feed::{ReportingDbError, Progress, journal_tables};
+pub use self::feed::{Progress, ReportingDbError, journal_tables};
 pub use self::handle::{Analytics, PeerRequest};

@@ -41,7 +41,9 @@ impl Navigator {
         let mut is_changed = true;
         while std::mem::take(&mut is_changed) {
             for script in site.scripts() {
-                let cost = navigator.best_transition(site, &script, 0).map_or(DEAD_END_COST, |(cost, _)| (cost + 1).min(DEAD_END_COST));
+                let cost = navigator
+                    .best_transition(site, &script, 0)
+                    .map_or(DEAD_END_COST, |(cost, _)| (cost + 1).min(DEAD_END_COST));
                 is_changed |= navigator.costs.insert(script, cost) != Some(cost);
             }
         }
@@ -69,8 +71,9 @@ impl Navigator {
         };
         // Any other input must not take a branch by accident.
         let input = |variable: &str, length: usize| {
-            let neutral =
-                || (1..=9).map(|digit: u8| digit.to_string().repeat(length)).find(|digits| !takes_branch(variable, digits));
+            let neutral = || {
+                (1..=9).map(|digit: u8| digit.to_string().repeat(length)).find(|digits| !takes_branch(variable, digits))
+            };
             let desired = value.filter(|(name, _)| *name == variable).map(|(_, value)| value.to_owned());
             desired.or_else(neutral).unwrap_or_else(|| "0".repeat(length))
         };
@@ -120,18 +123,28 @@ impl Navigator {
             match step {
                 FlowStep::When { name, is, go } => transitions.push((0, go, Choice::Value(name, is))),
                 FlowStep::During { go, .. } | FlowStep::Go(go) => transitions.push((0, go, Choice::Unconditional)),
-                FlowStep::Collect(collect) => transitions.push((TIMEOUT_COST, &collect.otherwise, Choice::Timeout(index))),
-                FlowStep::Lookup(step) => transitions.push((TIMEOUT_COST, step.not_found_target(), Choice::NotFound(index))),
+                FlowStep::Collect(collect) => {
+                    transitions.push((TIMEOUT_COST, &collect.otherwise, Choice::Timeout(index)))
+                }
+                FlowStep::Lookup(step) => {
+                    transitions.push((TIMEOUT_COST, step.not_found_target(), Choice::NotFound(index)))
+                }
                 FlowStep::Directory(step) => transitions.push((TIMEOUT_COST, &step.otherwise, Choice::Timeout(index))),
                 FlowStep::GoVariable(step) => {
                     transitions.extend(
-                        step.candidates.iter().filter_map(|target| Some((0, target, selector_for(&step.template, target)?))),
+                        step.candidates
+                            .iter()
+                            .filter_map(|target| Some((0, target, selector_for(&step.template, target)?))),
                     );
-                    transitions.extend(step.otherwise.iter().map(|target| (TIMEOUT_COST, target, Choice::Unconditional)));
+                    transitions
+                        .extend(step.otherwise.iter().map(|target| (TIMEOUT_COST, target, Choice::Unconditional)));
                 }
                 FlowStep::Bot(step) => {
                     transitions.extend(
-                        step.handover.iter().chain([&step.otherwise]).map(|target| (0, target, Choice::Handover(index, target))),
+                        step.handover
+                            .iter()
+                            .chain([&step.otherwise])
+                            .map(|target| (0, target, Choice::Handover(index, target))),
                     );
                 }
                 _ => {}

@@ -15,7 +15,12 @@ use crate::{input, limits};
 pub type WorkPeriod = (String, u64, u64);
 
 /// Reads the work periods, adding any assumptions about the table to `notes`.
-pub fn read(file: &Path, table_options: &Options, clock: &Clock, notes: &mut Vec<String>) -> Result<Vec<WorkPeriod>, Error> {
+pub fn read(
+    file: &Path,
+    table_options: &Options,
+    clock: &Clock,
+    notes: &mut Vec<String>,
+) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
     match CallLog::read(&source, table_options, &clock.0)? {
         Some(log) => from_log(&log),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strowger_model::ids::QueueName;
-use strowger_model::statistics::counters::{StatsEvent, StatsCounters};
+use strowger_model::statistics::counters::{StatsCounters, StatsEvent};
 
 use crate::scenario::Rehearsal;
 

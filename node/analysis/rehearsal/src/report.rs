@@ -129,14 +129,15 @@ impl Report {
     pub fn new(rehearsal: &Rehearsal<'_>, runs: &[Run]) -> Self {
         let (traffic, options) = (&rehearsal.traffic, rehearsal.options);
         let all: Vec<Sample<'_>> = rehearsal.scenarios.iter().zip(runs.chunks(rehearsal.runs)).collect();
-        let reports = all
-            .iter()
-            .enumerate()
-            .map(|(index, sample)| Analysis { rehearsal, sample: *sample, baseline: (index > 0).then(|| all[0]) }.report());
+        let reports = all.iter().enumerate().map(|(index, sample)| {
+            Analysis { rehearsal, sample: *sample, baseline: (index > 0).then(|| all[0]) }.report()
+        });
         let mut scenarios: Vec<ScenarioReport> = reports.collect();
         add_recorded(rehearsal, &mut scenarios[0]);
-        let stats: Vec<_> =
-            scenarios.iter().map(|report| (&report.totals, &report.outcomes, &report.queues, &report.intervals)).collect();
+        let stats: Vec<_> = scenarios
+            .iter()
+            .map(|report| (&report.totals, &report.outcomes, &report.queues, &report.intervals))
+            .collect();
         let hash = blake3::hash(&serde_json::to_vec(&stats).unwrap_or_default()).to_hex()[..16].to_owned();
         let (waited, abandoned, wait_ms) = traffic.recorded_waits();
         let mut assumptions = traffic.assumptions().to_vec();

@@ -86,11 +86,12 @@ impl<'o> Rehearsal<'o> {
             (None, Some(file)) => Some(ShiftPlan::recorded(file, &table_options, &clock)?),
             (None, None) => None,
         };
-        let other_plan = other_plans.first().map(|file| ShiftPlan::read(file, &table_options, &clock, &model)).transpose()?;
+        let other_plan =
+            other_plans.first().map(|file| ShiftPlan::read(file, &table_options, &clock, &model)).transpose()?;
         let first_shift = plan.iter().chain(&other_plan).filter_map(|plan| plan.first_day).min();
         let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
-        let traffic =
-            Traffic::read(options, table_options, &clock, day).map_err(|error| input::input_error(&options.calls, error))?;
+        let traffic = Traffic::read(options, table_options, &clock, day)
+            .map_err(|error| input::input_error(&options.calls, error))?;
         let mut rehearsal = Self {
             options,
             shrinkage: options.shrinkage.unwrap_or(0.0),
@@ -157,7 +158,9 @@ impl<'o> Rehearsal<'o> {
         let is_recorded = plan.is_some_and(|plan| plan.is_recorded);
         let staffing = if is_recorded { "agent states" } else { "shifts" };
         let (name, work) = match plan {
-            Some(plan) => (format!("{name}, {staffing} from {}", plan.file.display()), self.work_periods(plan, file, &model)?),
+            Some(plan) => {
+                (format!("{name}, {staffing} from {}", plan.file.display()), self.work_periods(plan, file, &model)?)
+            }
             None => (
                 format!("{name}, all agents ({}) working throughout", model.site.agents.len()),
                 model.site.agents.keys().map(|agent| (agent.clone(), 0, u64::MAX)).collect(),
@@ -241,7 +244,8 @@ impl<'o> Rehearsal<'o> {
 impl<'p> ShiftPlan<'p> {
     fn read(file: &'p Path, table_options: &Options, clock: &Clock, model: &ModelSite) -> Result<Self, OperatorError> {
         let failed = |error: Error| input::input_error(file, error);
-        let table = Table::open(&Source::open(file).map_err(failed)?, &shifts::schema(), table_options).map_err(failed)?;
+        let table =
+            Table::open(&Source::open(file).map_err(failed)?, &shifts::schema(), table_options).map_err(failed)?;
         let shifts =
             shifts::read(&table, Some(&clock.0)).and_then(|entries| merge_aliases(entries, model)).map_err(failed)?;
         let periods = shifts.iter().filter(|shift| shift.activity.is_none()).map(|shift| {

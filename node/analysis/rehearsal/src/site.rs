@@ -11,7 +11,7 @@ use strowger_model::site::{FailoverMode, OutcomeRule, Site, TrunkSpec};
 use strowger_planning::shifts::alias_key;
 use strowger_platform::operator_error::OperatorError;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;
-use strowger_site::{ParsedSite, files, audio};
+use strowger_site::{ParsedSite, audio, files};
 
 use crate::time::DAY;
 use crate::{input, workload};

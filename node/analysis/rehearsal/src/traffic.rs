@@ -177,9 +177,11 @@ impl Traffic {
     }
 
     pub fn assumptions(&self) -> [String; 2] {
-        let count = |predicate: fn(&Record) -> bool| self.list.records.iter().filter(|record| predicate(record)).count();
+        let count =
+            |predicate: fn(&Record) -> bool| self.list.records.iter().filter(|record| predicate(record)).count();
         let exponential = |ms: u64| format!("exponential with a mean of {:.0} s", ms as f64 / 1e3);
-        let talk_time = if self.talk_times.is_empty() { exponential(self.talk_ms) } else { "sampled from these".to_owned() };
+        let talk_time =
+            if self.talk_times.is_empty() { exponential(self.talk_ms) } else { "sampled from these".to_owned() };
         let beyond = if self.recorded_waits().0 > 0 { " beyond the recorded wait" } else { "" };
         let line = |name: &str, known: usize, distribution: String| match self.calls - known {
             0 => format!("{name}: from the file."),
@@ -219,7 +221,12 @@ impl Traffic {
         callers
     }
 
-    fn build_caller(&self, record: &Record, at: u64, [talk_time_draw, patience, route_draw, callback_draw]: [f64; 4]) -> Caller {
+    fn build_caller(
+        &self,
+        record: &Record,
+        at: u64,
+        [talk_time_draw, patience, route_draw, callback_draw]: [f64; 4],
+    ) -> Caller {
         let talk_ms = record.talk_ms.unwrap_or_else(|| {
             let queue_times = self.talk_times.get(&self.list.profiles[record.profile].queue);
             match queue_times.or_else(|| self.talk_times.get("")) {

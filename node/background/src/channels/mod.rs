@@ -31,14 +31,13 @@ pub fn install(context: &Arc<NodeContext>) {
     // The context owns the host, so a strong reference would be a cycle.
     let (context, runtime) = (Arc::downgrade(context), tokio::runtime::Handle::current());
     let driver: Driver = Arc::new(move |key| {
-        let task =
-            context.upgrade().map(|context| {
-                let work =
-                    context.stop.clone().run_until_cancelled_owned(context.run_job("connector", move |context| {
-                        supervise_account(context, TenantKey::<AccountId>::clone(&key))
-                    }));
-                AbortOnDropHandle::new(runtime.spawn(work))
-            });
+        let task = context.upgrade().map(|context| {
+            let work =
+                context.stop.clone().run_until_cancelled_owned(context.run_job("connector", move |context| {
+                    supervise_account(context, TenantKey::<AccountId>::clone(&key))
+                }));
+            AbortOnDropHandle::new(runtime.spawn(work))
+        });
         Box::pin(async move {
             let Some(task) = task else { return };
             if let Err(Ok(panic)) = task.await.map_err(|error| error.try_into_panic()) {

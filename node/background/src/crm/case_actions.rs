@@ -166,8 +166,7 @@ impl ActionQueue {
         // Stable across retries, and a valid header value regardless of the action's name.
         let seed = format!("{} {} {}", case.id, case.opened_at.0, job.item);
         let id = format!("act_{:.32}", blake3::hash(seed.as_bytes()).to_hex().as_str());
-        let body =
-            json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(case_view)});
+        let body = json!({"type": "case.action_request", "id": id, "action": action.name, "case": mask.redact_case(case_view)});
         let message = WebhookMessage { id, body: mask.redact_json(body.to_string()) };
         if !action.is_idempotent {
             attempt.claim().await?;

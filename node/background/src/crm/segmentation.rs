@@ -53,8 +53,13 @@ pub async fn run_once(context: &Arc<NodeContext>) {
     for (version, site) in sites {
         let context_handle = Arc::clone(context);
         let job = task::spawn_blocking(move || {
-            let segmenter =
-                Segmenter { rows: context_handle.cluster.rows(), runtime: Handle::current(), context: &context_handle, version, site: &site };
+            let segmenter = Segmenter {
+                rows: context_handle.cluster.rows(),
+                runtime: Handle::current(),
+                context: &context_handle,
+                version,
+                site: &site,
+            };
             // An interrupted run resumes on the next tick.
             let _ = segmenter.run();
         });

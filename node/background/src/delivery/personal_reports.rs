@@ -50,8 +50,7 @@ pub fn delete_stale(
 ) -> io::Result<usize> {
     let (mut unchecked, mut all) = (Vec::new(), Provenance::default());
     for (dir, name) in paths.iter().filter_map(|path| path.parent().zip(path.file_name().and_then(OsStr::to_str))) {
-        if let Some((_, provenance)) =
-            read_marker(dir, name)?.filter(|(checked, _)| erasure > 0 && *checked != erasure)
+        if let Some((_, provenance)) = read_marker(dir, name)?.filter(|(checked, _)| erasure > 0 && *checked != erasure)
         {
             all.merge(provenance);
             unchecked.push((dir, name));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use strowger_api::{CallStats, STAT_DEFINITIONS, OutcomeCount};
+use strowger_api::{CallStats, OutcomeCount, STAT_DEFINITIONS};
 
 use crate::delivery::spreadsheet::{Column, Kind};
 

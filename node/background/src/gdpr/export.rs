@@ -220,7 +220,8 @@ impl<'a> Exporter<'a> {
             matches.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
         }
         let mut participations = scanner.participations(&candidates, limits::EXPORT_MAX_ROWS);
-        participations.retain(|participation| conversations.iter().all(|row| row.id != participation.message.id.conversation));
+        participations
+            .retain(|participation| conversations.iter().all(|row| row.id != participation.message.id.conversation));
         drop(candidates);
         Self {
             context,
@@ -296,7 +297,10 @@ impl<'a> Exporter<'a> {
                 .then_some("the audio is currently unavailable")
                 .or(is_damaged.then_some("parts of the audio are damaged, and replaced by silence"));
             let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
-                let lines = transcript.utterances.iter().map(|utterance| format!("{}: {}", utterance.speaker.as_str(), utterance.text));
+                let lines = transcript
+                    .utterances
+                    .iter()
+                    .map(|utterance| format!("{}: {}", utterance.speaker.as_str(), utterance.text));
                 lines.collect::<Vec<_>>()
             });
             entries.push(json!({
@@ -391,9 +395,8 @@ impl<'a> Exporter<'a> {
                 .flat_map(|row| row.hits)
                 .filter(|hit| self.subject.scanner().matches_number(&hit.to))
                 .try_for_each(|hit| emit(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
-            ("customer", Some(id)) => {
-                read_customer(rows, tenant, id).map_or(Ok(()), |customer| emit(to_json(&view::crm::customer(&customer))))
-            }
+            ("customer", Some(id)) => read_customer(rows, tenant, id)
+                .map_or(Ok(()), |customer| emit(to_json(&view::crm::customer(&customer)))),
             ("versions", Some(id)) => {
                 let versions = versions(rows, tenant, &HistorySubject::Customer(id.clone()));
                 let previous = view::crm::history(&versions).into_iter().skip(1);
@@ -443,8 +446,8 @@ impl<'a> Exporter<'a> {
             }
             Table::Voicemail => {
                 let row: VoicemailRow = decode_row(stored)?;
-                let missing =
-                    (!may_export_audio(self.subject, &row.mailbox)).then_some("only an administrator can export the audio");
+                let missing = (!may_export_audio(self.subject, &row.mailbox))
+                    .then_some("only an administrator can export the audio");
                 json!({
                     "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
                     "length_ms": row.length_ms(), "heard_at": row.played_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
@@ -553,9 +556,16 @@ mod tests {
         site.mailboxes.all.extend(owners.clone().map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))));
         let site = Arc::new(site);
         for can_access_all_voicemail in [true, false] {
-            let subject =
-                Subject { tenant: "t".into(), site: Arc::clone(&site), person: DataSubject::default(), can_access_all_voicemail };
-            assert_eq!(owners.each_ref().map(|owner| may_export_audio(&subject, &owner.mailbox())), [can_access_all_voicemail, true]);
+            let subject = Subject {
+                tenant: "t".into(),
+                site: Arc::clone(&site),
+                person: DataSubject::default(),
+                can_access_all_voicemail,
+            };
+            assert_eq!(
+                owners.each_ref().map(|owner| may_export_audio(&subject, &owner.mailbox())),
+                [can_access_all_voicemail, true]
+            );
         }
     }
 }

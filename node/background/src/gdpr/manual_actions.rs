@@ -28,9 +28,13 @@ pub fn manual_actions(subject: &Subject, rows: Option<&dyn RowsRead>) -> Vec<(Ma
     let scope = person.scope.clone().unwrap_or_default();
     let numbers = person.shared.iter().map(ToString::to_string);
     for address in numbers.chain(scope.shared.into_keys()).collect::<BTreeSet<_>>() {
-        let qualifier =
-            if person.attributable_addresses().any(|attributable| *attributable == address) { " in other clients, or without a client," } else { "" };
-        let what = format!("{address} is shared with another customer: its {ROWS}{qualifier} remain; {}", remedy(&address));
+        let qualifier = if person.attributable_addresses().any(|attributable| *attributable == address) {
+            " in other clients, or without a client,"
+        } else {
+            ""
+        };
+        let what =
+            format!("{address} is shared with another customer: its {ROWS}{qualifier} remain; {}", remedy(&address));
         actions.push((ManualAction::SharedAddress, what));
     }
     for address in in_other_clients(subject, rows) {
@@ -69,8 +73,10 @@ fn in_other_clients(subject: &Subject, rows: Option<&dyn RowsRead>) -> BTreeSet<
         return addresses.collect();
     };
     let unlinked_subjects: Vec<_> = addresses.map(|address| (DataSubject::unlinked(&address, None), address)).collect();
-    let searches: Vec<_> =
-        unlinked_subjects.iter().map(|(data_subject, address)| (SubjectScanner::new(&subject.tenant, site, data_subject), address)).collect();
+    let searches: Vec<_> = unlinked_subjects
+        .iter()
+        .map(|(data_subject, address)| (SubjectScanner::new(&subject.tenant, site, data_subject), address))
+        .collect();
     let (covered, mut found) = (subject.scanner(), BTreeSet::<String>::new());
     for declaration in tables::all().filter(|declaration| declaration.personal_data() == PersonalData::Owned) {
         for (key, value) in scan_all(rows, declaration.table(), Vec::new(), None) {

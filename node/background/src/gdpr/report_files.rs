@@ -10,15 +10,15 @@ use std::path::{Path, PathBuf};
 use strowger_analytics::ReportingDbError;
 use strowger_analytics::provenance::Provenance;
 use strowger_model::crm::data_subject::redact_numbers;
-use strowger_platform::tombstones::ErasedSubjects;
 use strowger_platform::runtime::at_low_priority;
+use strowger_platform::tombstones::ErasedSubjects;
 use strowger_service::NodeContext;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
 
 use crate::delivery::personal_reports::{delete_stale, last_erasure};
 use crate::delivery::report_columns;
-use crate::delivery::report_files::{TempReport, TEMP_PREFIX, report_dir};
+use crate::delivery::report_files::{TEMP_PREFIX, TempReport, report_dir};
 
 /// The worksheet with the calls. The second worksheet holds the definitions.
 const CALLS_SHEET: &str = "xl/worksheets/sheet1.xml";
@@ -56,11 +56,15 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
 
 /// The purge waits for a reporting database that is catching up. If the database has failed, no report can be verified.
 fn current_fingerprints(context: &NodeContext, provenance: &Provenance) -> io::Result<BTreeSet<u64>> {
-    match context.analytics.read_complete().and_then(|db| at_low_priority(move || provenance.current_fingerprints(&db))) {
+    match context.analytics.read_complete().and_then(|db| at_low_priority(move || provenance.current_fingerprints(&db)))
+    {
         Ok(fingerprints) => Ok(fingerprints),
-        Err(error @ (ReportingDbError::Backfilling(_) | ReportingDbError::Behind | ReportingDbError::WalFull | ReportingDbError::Store(_))) => {
-            Err(io::Error::other(error.to_string()))
-        }
+        Err(
+            error @ (ReportingDbError::Backfilling(_)
+            | ReportingDbError::Behind
+            | ReportingDbError::WalFull
+            | ReportingDbError::Store(_)),
+        ) => Err(io::Error::other(error.to_string())),
         Err(error) => {
             tracing::warn!(%error, "deleting all stored reports with personal data");
             Ok(BTreeSet::new())

@@ -167,8 +167,9 @@ mod tests {
         }
 
         fn scan(&self, table: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-            let rows =
-                self.0.iter().filter(|((row_table, key), _)| *row_table == table && after.is_none_or(|after| key.as_slice() > after));
+            let rows = self.0.iter().filter(|((row_table, key), _)| {
+                *row_table == table && after.is_none_or(|after| key.as_slice() > after)
+            });
             let rows = rows.map(|((_, key), value)| (key.clone(), value.clone()));
             rows.take(limit).collect()
         }
@@ -201,7 +202,8 @@ mod tests {
         };
         let site = Site::default();
         for (table, is_last) in [(Table::Cdr, false), (Table::Interaction, true)] {
-            let (found, next) = search(&rows, SearchIndex::default(), &site, &erasure, limits::ERASURE_CHECKPOINT_INTERVAL);
+            let (found, next) =
+                search(&rows, SearchIndex::default(), &site, &erasure, limits::ERASURE_CHECKPOINT_INTERVAL);
             assert_eq!(found, [ErasureMatch::new(table, vec![1])]);
             assert_eq!(next.is_none(), is_last, "{table:?}");
             erasure.cursor = next;

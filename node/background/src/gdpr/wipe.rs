@@ -17,8 +17,8 @@ use strowger_model::crm::ErasureRow;
 use strowger_model::ids::{NodeId, TenantId};
 use strowger_model::ports::Table;
 use strowger_model::time::TimeMs;
-use strowger_platform::tombstones::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_platform::logging;
+use strowger_platform::tombstones::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_service::NodeContext;
 use strowger_state::State;
 use strowger_supervisor::task;
@@ -116,8 +116,9 @@ async fn wipe(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static s
     let mut backup = context.continuous_backup.subscribe();
     let archived = backup.wait_for(|progress| progress.as_ref().is_none_or(|progress| progress.index >= upto));
     drop(tokio::time::timeout(limits::WIPE_POLL_INTERVAL, archived).await);
-    let collected =
-        context.attachments.on_disk(|files| files.orphans()?.into_iter().try_for_each(|id| files.delete_if_orphaned(id)));
+    let collected = context
+        .attachments
+        .on_disk(|files| files.orphans()?.into_iter().try_for_each(|id| files.delete_if_orphaned(id)));
     collected.await.map_err(|reason| format!("attachments: {reason}"))?;
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|reason| reason.to_string())?;
@@ -236,7 +237,8 @@ mod tests {
 
     #[test]
     fn wipes_are_staggered_and_finish_within_a_day() {
-        let (delay, stagger, down_timeout) = (limits::WIPE_DELAY_MS, limits::WIPE_STAGGER_TIMEOUT_MS, limits::WIPE_DOWN_NODE_TIMEOUT_MS);
+        let (delay, stagger, down_timeout) =
+            (limits::WIPE_DELAY_MS, limits::WIPE_STAGGER_TIMEOUT_MS, limits::WIPE_DOWN_NODE_TIMEOUT_MS);
         assert!(delay < stagger && stagger < down_timeout && down_timeout * 2 <= strowger_model::limits::DAY_MS);
         for (wiped, node, due_at) in [
             ([Some(0), Some(0), Some(0)], 1, delay),

@@ -119,7 +119,9 @@ impl Policy {
                 Verdict::Done
             }
             Ok(Outcome::Obsolete | Outcome::Unconfirmed) => Verdict::Done,
-            Ok(Outcome::Postponed(after)) => Verdict::Retry { after: *after, error: String::new(), counts_as_attempt: false },
+            Ok(Outcome::Postponed(after)) => {
+                Verdict::Retry { after: *after, error: String::new(), counts_as_attempt: false }
+            }
             Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
                 // Before the claim, a temporary error is a local one.
                 let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
@@ -229,5 +231,9 @@ fn retry_or_fail(job: &Job, failure: &Failure, random: u32) -> Verdict {
 }
 
 fn retry(failure: &Failure, backoff: Duration, counts_as_attempt: bool) -> Verdict {
-    Verdict::Retry { after: requested_delay(failure).unwrap_or(backoff), error: failure.message.clone(), counts_as_attempt }
+    Verdict::Retry {
+        after: requested_delay(failure).unwrap_or(backoff),
+        error: failure.message.clone(),
+        counts_as_attempt,
+    }
 }

@@ -225,7 +225,8 @@ impl<Q: Queue> Runner<Q> {
                 if let Err(failure) = &report.result {
                     tracing::debug!(queue = %self.spec.id, error = failure.redacted(), "job attempt failed");
                 }
-                for (head, verdict) in self.window.finish_trial(&report.job.item, report.result == Ok(Outcome::Delivered))
+                for (head, verdict) in
+                    self.window.finish_trial(&report.job.item, report.result == Ok(Outcome::Delivered))
                 {
                     self.settle(Attempt::new(&self.context, &self.spec, head), verdict, None);
                 }

@@ -91,7 +91,8 @@ impl Window {
             self.entries.values().filter(|entry| entry.partition == Some(partition)).take(limits::STREAK + 1).collect();
         let (_, behind) = members.split_first().filter(|(first, _)| first.job.item == head)?;
         let item = behind.iter().min_by_key(|entry| entry.starts)?.job.item.clone();
-        let overtaken = members.iter().map(|entry| entry.job.item.clone()).take_while(|member| *member != item).collect();
+        let overtaken =
+            members.iter().map(|entry| entry.job.item.clone()).take_while(|member| *member != item).collect();
         let job = self.occupy(&item);
         self.overtaking = Some(Overtaking { item, overtaken, error });
         job

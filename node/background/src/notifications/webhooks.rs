@@ -17,8 +17,8 @@ use strowger_model::operations::job::{EXPIRED, QueueId};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::ports::Table;
 use strowger_model::site::WebhookSpec;
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
+use strowger_platform::operator_error::code;
 use strowger_service::call::cdr_search;
 use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
 use strowger_service::{NodeContext, view};
@@ -215,7 +215,8 @@ impl WebhookQueue {
             let mut feed = self.feed.lock();
             let settled = feed.unsettled.values().next().copied().unwrap_or(feed.read_to);
             // Unsubscribed events are cheap to skip again, so they need no prompt checkpoint.
-            let urgent = (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_CHECKPOINT_INTERVAL);
+            let urgent =
+                (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_CHECKPOINT_INTERVAL);
             let elapsed = feed.committed_at.elapsed();
             if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_IDLE_CHECKPOINT_INTERVAL) {
                 return urgent.map(|interval| interval.saturating_sub(elapsed));
@@ -267,7 +268,9 @@ impl WebhookQueue {
     fn find_dead_letter(&self, job: &Job) -> Option<(u64, EventRow)> {
         let (state, job_position) = (self.context.state.read(), job.event_position()?);
         state.dead_letters.values().find_map(|row| match &row.delivery {
-            Delivery::Event { webhook, position, event, .. } if *position == job_position && *webhook == self.hook.name => {
+            Delivery::Event { webhook, position, event, .. }
+                if *position == job_position && *webhook == self.hook.name =>
+            {
                 Some((row.id, event.clone()))
             }
             Delivery::Event { .. } | Delivery::Call { .. } => None,

@@ -114,7 +114,9 @@ fn due_scan(
     let day = |at| site.tariff.periods(at).day;
     let previous = row.and_then(|row| row.scan.as_ref());
     // A scan that started just as an import ended may have missed its last rows.
-    let covers_import = |previous: &ListScan| imported_at.is_none_or(|at| at.plus(limits::IMPORT_RESCAN_MARGIN_MS) < previous.started_at);
+    let covers_import = |previous: &ListScan| {
+        imported_at.is_none_or(|at| at.plus(limits::IMPORT_RESCAN_MARGIN_MS) < previous.started_at)
+    };
     match previous.filter(|previous| previous.rule == rule.text()) {
         Some(previous) if previous.ended_at.is_none() => Some(previous.clone()),
         Some(previous) if day(previous.started_at) == day(now) && covers_import(previous) => None,

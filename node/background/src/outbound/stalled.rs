@@ -209,7 +209,8 @@ mod tests {
     #[test]
     fn campaign_stalls_after_idle_limit_without_calls() {
         let mut tracker = IdleTracker::default();
-        let idle = |calls: u32| vec![IdleCampaign { name: "check".into(), calls, reason: None, open_hours: Vec::new() }];
+        let idle =
+            |calls: u32| vec![IdleCampaign { name: "check".into(), calls, reason: None, open_hours: Vec::new() }];
         let start = TimeMs(1_000);
         let mut is_stalled = |idle: Vec<IdleCampaign>, after: u64| {
             let stalled = tracker.update(&idle, start.plus(after));

@@ -34,7 +34,8 @@ pub async fn transcribe(
     attempt: &Attempt,
 ) -> Result<TranscriptChange, Failure> {
     let (catalog, id) = (context.recordings(), recording.id);
-    let layout = catalog.open(id).await.map_err(|error| Failure::temporary(format!("cannot read the archive: {error}")))?;
+    let layout =
+        catalog.open(id).await.map_err(|error| Failure::temporary(format!("cannot read the archive: {error}")))?;
     let available: u64 = layout.chunks.iter().map(|chunk| chunk.samples).sum();
     if available < recording.samples.max(1) {
         let is_lost = recording.key.is_empty() || context.state.read().has_lost_audio(recording);
@@ -48,7 +49,9 @@ pub async fn transcribe(
     let ms = |frame: usize| (frame * FRAME) as u64 * 1_000 / RATE;
     for (index, (channel, frames)) in audio.utterances().await?.into_iter().enumerate() {
         let (speaker, start_ms, end_ms) = (Speaker::ALL[channel], ms(frames.start), ms(frames.end));
-        if transcribed.get(index).is_some_and(|utterance| (utterance.speaker, utterance.start_ms, utterance.end_ms) == (speaker, start_ms, end_ms)) {
+        if transcribed.get(index).is_some_and(|utterance| {
+            (utterance.speaker, utterance.start_ms, utterance.end_ms) == (speaker, start_ms, end_ms)
+        }) {
             continue;
         }
         transcribed.truncate(index);

@@ -185,12 +185,7 @@ fn difference(local: &[NodeAlarm], reported: &[NodeAlarm]) -> Difference {
 }
 
 /// Replicates this node's alarms to the other nodes. Never returns.
-pub async fn run(
-    alarms: NodeAlarms,
-    commands: CommandClient,
-    state: SharedState,
-    (node, incarnation): (NodeId, u64),
-) {
+pub async fn run(alarms: NodeAlarms, commands: CommandClient, state: SharedState, (node, incarnation): (NodeId, u64)) {
     let mut last_report = Instant::now();
     loop {
         let _ = tokio::time::timeout(RECONCILE_INTERVAL, alarms.0.changed.notified()).await;

@@ -24,10 +24,15 @@ pub fn record_attempt(data: &Path, result: Result<Vec<RetainedBackup>, &Operator
     }
     let previous = read(data);
     let status = match result {
-        Ok(retained) => {
-            BackupStatus { taken_at: Some(wall()), failed: None, retained: merge_backups(retained, previous.retained), ..previous }
+        Ok(retained) => BackupStatus {
+            taken_at: Some(wall()),
+            failed: None,
+            retained: merge_backups(retained, previous.retained),
+            ..previous
+        },
+        Err(error) => {
+            BackupStatus { failed: Some(FailedBackup { at: wall(), reason: error.what.clone() }), ..previous }
         }
-        Err(error) => BackupStatus { failed: Some(FailedBackup { at: wall(), reason: error.what.clone() }), ..previous },
     };
     save(data, status);
 }
@@ -121,8 +126,10 @@ mod tests {
         let backup = |at, keep| RetainedBackup { at: TimeMs(at), dir: String::new(), keep };
         let max = strowger_model::limits::BACKUPS_REPORTED;
         let nightly = (2..).take(max).map(|at| backup(at, 60));
-        let all =
-            BackupStatus { retained: std::iter::once(backup(1, 0)).chain(nightly).collect(), ..BackupStatus::default() };
+        let all = BackupStatus {
+            retained: std::iter::once(backup(1, 0)).chain(nightly).collect(),
+            ..BackupStatus::default()
+        };
         let reported = all.truncated().retained;
         assert_eq!(reported.len(), max);
         assert_eq!((reported[0].at, reported[1].at), (TimeMs(1), TimeMs(3)));

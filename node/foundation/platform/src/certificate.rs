@@ -30,8 +30,8 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::alarms::{NodeAlarms, Severity, wall};
 use crate::config::TlsFiles;
-use crate::operator_error::code;
 use crate::limits;
+use crate::operator_error::code;
 
 /// Issues a certificate for the current [`Source::inputs`], valid for the given range of Unix seconds.
 type IssueFn = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
@@ -500,7 +500,8 @@ mod tests {
         let authority = cluster.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
         let certificate = Certificate::for_sip(cluster, String::new, None).expect("certificate is issued");
-        let is_presented = |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
+        let is_presented =
+            |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
         assert!(is_presented(&[b"another", authority.subject().as_raw()]));
         assert!(!is_presented(&[b"another"]) && !is_presented(&[]));
     }
@@ -511,8 +512,9 @@ mod tests {
         let tls = TlsFiles { certificate: dir.path().join("sip.pem"), key: dir.path().join("sip.key") };
         let write = |name: &str, cluster: &Identity| {
             let valid = 0..wall().0 / 1_000 + 90 * 86_400;
-            let (leaf, key) =
-                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Standard, &valid).expect("certificate is issued");
+            let (leaf, key) = cluster
+                .issue_server_certificate(&[name.to_owned()], SanFormat::Standard, &valid)
+                .expect("certificate is issued");
             std::fs::write(&tls.certificate, crate::bootstrap::pem(&leaf)).expect("written");
             let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
             std::fs::write(&tls.key, key).expect("written");

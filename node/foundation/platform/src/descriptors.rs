@@ -13,8 +13,8 @@ use rustix::io::{DupFlags, dup3, fcntl_dupfd_cloexec};
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
 use crate::alarms::NodeAlarms;
-use crate::operator_error::{OperatorError, code};
 use crate::limits;
+use crate::operator_error::{OperatorError, code};
 
 /// The minimum limit at which the node can run.
 const LIMIT_MIN: usize = 512;
@@ -85,8 +85,8 @@ pub fn fd_budget() -> FdBudget {
 /// `SW0320` if the limit is too low.
 pub fn raise_limit() -> Result<FdBudget, OperatorError> {
     let limit_error = |what: String| OperatorError::new(code::DESCRIPTORS, what, REMEDY);
-    let (soft, hard) =
-        getrlimit(Resource::RLIMIT_NOFILE).map_err(|error| limit_error(format!("cannot read the open file limit: {error}")))?;
+    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)
+        .map_err(|error| limit_error(format!("cannot read the open file limit: {error}")))?;
     let raised = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
     let limit = if raised.is_ok() { hard } else { soft };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);

@@ -70,7 +70,8 @@ impl DiskSpace {
 
     /// Classifies the free space, with hysteresis relative to the `previous` status to prevent flapping.
     pub fn classify(self, previous: DiskStatus) -> DiskStatus {
-        let with_hysteresis = |threshold: u64, is_crossed: bool| if is_crossed { threshold + threshold / 4 } else { threshold };
+        let with_hysteresis =
+            |threshold: u64, is_crossed: bool| if is_crossed { threshold + threshold / 4 } else { threshold };
         if self.free < with_hysteresis(self.full_threshold(), previous == DiskStatus::Full) {
             DiskStatus::Full
         } else if self.free < with_hysteresis(self.low_threshold(), previous != DiskStatus::Normal) {

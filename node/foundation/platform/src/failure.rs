@@ -129,8 +129,10 @@ pub fn redact(text: &str) -> String {
     let (mut masked, mut is_secret) = (String::new(), false);
     for piece in text.split_inclusive(is_separator) {
         let (word, separator) = piece.split_at(piece.trim_end_matches(is_separator).len());
-        let is_token =
-            word.len() >= TOKEN_CHARS_MIN && word.is_ascii() && word.contains(char::is_numeric) && !word.starts_with('/');
+        let is_token = word.len() >= TOKEN_CHARS_MIN
+            && word.is_ascii()
+            && word.contains(char::is_numeric)
+            && !word.starts_with('/');
         if !word.is_empty() {
             masked.push_str(if is_secret || is_token || word.contains('@') { "***" } else { word });
             let name = word.to_lowercase();

@@ -192,7 +192,8 @@ impl Middleware for ProxyRouting {
         let request = self.defaults.configure_request(request).proxy(Some(proxy));
         next.handle(request.build()).map_err(|reason| match reason {
             ureq::Error::Io(_) | ureq::Error::HostNotFound | ureq::Error::ConnectionFailed => {
-                let kind = if may_have_arrived(&reason) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
+                let kind =
+                    if may_have_arrived(&reason) { io::ErrorKind::ConnectionAborted } else { io::ErrorKind::Other };
                 io::Error::new(kind, format!("{} (via the proxy)", describe_error(&reason))).into()
             }
             other => other,

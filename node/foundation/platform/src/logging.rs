@@ -17,8 +17,8 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::config::{LogConfig, LogLevel};
-use crate::operator_error::{OperatorError, code};
 use crate::masking::Mask;
+use crate::operator_error::{OperatorError, code};
 
 /// Opens the log and installs the panic hook. Call it once.
 ///

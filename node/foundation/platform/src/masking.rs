@@ -176,7 +176,8 @@ impl Mask {
             if after.get(1..).is_some_and(|after| after.trim_start().starts_with(':')) {
                 field = inside;
                 out.push_str(inside);
-            } else if (is_content || is_in_call_data) && self.redacts_content || is_in_call_data && self.redacts_names() {
+            } else if (is_content || is_in_call_data) && self.redacts_content || is_in_call_data && self.redacts_names()
+            {
                 out.push_str(HIDDEN);
             } else if is_identifier(field, inside) && !is_in_call_data {
                 out.push_str(inside);

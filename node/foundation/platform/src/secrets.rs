@@ -31,8 +31,8 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{DigestAlgorithm, LookupSource};
 use subtle::ConstantTimeEq;
 
-use crate::tombstones::TombstoneKey;
 use crate::limits;
+use crate::tombstones::TombstoneKey;
 
 const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 24;
@@ -579,7 +579,8 @@ mod tests {
             let sealed = stored.map(|password| vault.seal_credentials(&tenant, &extension, "r", password));
             let row = sealed.map(|sealed| (secret_key(&tenant, &extension), sealed));
             let rows = Rows(row.into_iter().collect(), version);
-            let expected = expected_password.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
+            let expected =
+                expected_password.map(|password| Arc::new(Credentials::from_password("1001", "r", password)));
             assert!(vault.credentials(&rows, &tenant, &extension) == expected, "{stored:?} {version:?}");
         }
     }

@@ -117,8 +117,11 @@ impl ErasedSubjects {
         let number: E164 = number.parse().expect("a number");
         let mut site = Site::default();
         site.numbering.country = "86".to_owned();
-        let tenant =
-            TenantTombstones { tombstones: [key.hash_customer(&id.into()), key.hash_number(number)].into(), key, site: Arc::new(site) };
+        let tenant = TenantTombstones {
+            tombstones: [key.hash_customer(&id.into()), key.hash_number(number)].into(),
+            key,
+            site: Arc::new(site),
+        };
         Self { tenants: vec![tenant] }
     }
 }

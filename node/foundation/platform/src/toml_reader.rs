@@ -8,8 +8,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use strowger_model::toml_error;
 pub use strowger_model::nearest::nearest;
+use strowger_model::toml_error;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

@@ -117,7 +117,9 @@ pub(super) const CAPACITY: AgentKey = AgentKey::custom(
     },
 )
 .since(2)
-.display_with(|agent| display::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str()))));
+.display_with(|agent| {
+    display::list(agent.capacity.iter().map(|(medium, count)| format!("{}={count}", medium.as_str())))
+});
 
 /// The channel-specific keys of a section.
 pub(super) fn keys(medium: Medium) -> &'static [AccountKey] {

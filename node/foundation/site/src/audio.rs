@@ -61,7 +61,8 @@ impl SiteReader<'_> {
             // A small compressed file can expand to a lot of audio.
             let stored = clip.to_wav();
             let stored_bytes = self.parsed.blobs.values().map(Vec::len).sum();
-            check_total_size(stored_bytes, stored.len()).map_err(|reason| invalid(reason, "use shorter audio files"))?;
+            check_total_size(stored_bytes, stored.len())
+                .map_err(|reason| invalid(reason, "use shorter audio files"))?;
             stored
         };
         let id = BlobId(*blake3::hash(&stored).as_bytes());
@@ -75,7 +76,11 @@ impl SiteReader<'_> {
 /// Decodes an audio file that is uploaded outside a site.
 pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
     Clip::from_named_file(name, bytes).map_err(|error| {
-        OperatorError::new(code::SITE_AUDIO, format!("cannot use audio file \"{name}\": {error}"), decode_hint(name, &error))
+        OperatorError::new(
+            code::SITE_AUDIO,
+            format!("cannot use audio file \"{name}\": {error}"),
+            decode_hint(name, &error),
+        )
     })
 }
 

@@ -7,11 +7,12 @@ use strowger_model::ids::{ClientName, FlowName, HoursName, LookupName, QueueName
 use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::display;
 use super::lookup::parse_ca_bundle;
 use super::read::{Part, SiteReader};
-use super::display;
 
-type ReadFn<'s> = Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
+type ReadFn<'s> =
+    Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
 
 /// A field together with the parser of its key.
 pub(super) struct Binding<'s> {

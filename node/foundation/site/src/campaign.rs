@@ -14,7 +14,7 @@ use super::keys::SiteKey;
 use super::read::{
     Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value, read_name, value_error,
 };
-use super::{bind, tables, display};
+use super::{bind, display, tables};
 use crate::limits;
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -422,8 +422,8 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
 pub(super) fn missing_settings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without_consent = campaigns.filter(|(_, spec)| spec.consent.is_empty());
-    let lines =
-        without_consent.map(|(name, _)| format!("campaign {name} has no `consent`: its tasks carry no proof of consent"));
+    let lines = without_consent
+        .map(|(name, _)| format!("campaign {name} has no `consent`: its tasks carry no proof of consent"));
     lines.chain(super::dialer::warnings(site)).collect()
 }
 

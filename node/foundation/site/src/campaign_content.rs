@@ -229,7 +229,10 @@ impl SiteReader<'_> {
     }
 }
 
-fn check_entry_count<'t>(mut entries: impl Iterator<Item = &'t Located<String>>, max: usize) -> Result<(), OperatorError> {
+fn check_entry_count<'t>(
+    mut entries: impl Iterator<Item = &'t Located<String>>,
+    max: usize,
+) -> Result<(), OperatorError> {
     entries.nth(max).map_or(Ok(()), |surplus| Err(too_many("entries", max, &surplus.location)))
 }
 
@@ -258,8 +261,7 @@ fn parse_variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorE
 
 fn parse_template(text: Located<String>) -> Result<String, OperatorError> {
     let body = text.value.trim().replace("\r\n", "\n");
-    if !(1..=TEXT_MAX).contains(&body.chars().count())
-        || body.contains(|c: char| c.is_control() && !"\n\t".contains(c))
+    if !(1..=TEXT_MAX).contains(&body.chars().count()) || body.contains(|c: char| c.is_control() && !"\n\t".contains(c))
     {
         let next = format!("use 1 to {TEXT_MAX} printable characters");
         return Err(value_error("invalid message `text`", next, text.location));

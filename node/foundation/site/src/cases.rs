@@ -9,7 +9,7 @@ use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, read_into};
-use super::kinds::{check_field_count, format_field, read_identifier, parse_title};
+use super::kinds::{check_field_count, format_field, parse_title, read_identifier};
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error,
 };
@@ -133,8 +133,10 @@ const STEP: &[StepKey] = &[
     StepKey::bound("title", "\"Answer\"", "display title", |step| bind::parsed(&mut step.title, parse_title))
         .since(1)
         .required(),
-    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| bind::parsed(&mut step.due, |text| parse_sla_duration(&text)))
-        .since(1),
+    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| {
+        bind::parsed(&mut step.due, |text| parse_sla_duration(&text))
+    })
+    .since(1),
 ];
 
 fn format_step(step: &CaseStep) -> String {
@@ -271,7 +273,8 @@ impl SiteReader<'_> {
         let known = self.parsed.site.records.campaigns.keys();
         let known = known.map(CampaignName::as_str);
         let mut references = self.refs.campaigns.iter();
-        references.try_for_each(|campaign| check_reference("campaign", &campaign.value, &campaign.location, known.clone()))
+        references
+            .try_for_each(|campaign| check_reference("campaign", &campaign.value, &campaign.location, known.clone()))
     }
 }
 

@@ -16,7 +16,7 @@ use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label, read_name, validate_name,
     value_error,
 };
-use super::{bind, client, recording, tables, treatment, display, desktop};
+use super::{bind, client, desktop, display, recording, tables, treatment};
 use crate::limits;
 
 /// Declared names, and references that are checked once the whole site is read.

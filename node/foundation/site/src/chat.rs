@@ -8,7 +8,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{bind, sources, display};
+use super::{bind, display, sources};
 
 pub(super) const CHAT: &[AccountKey] = &[
     AccountKey::bound(

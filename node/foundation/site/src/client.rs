@@ -5,10 +5,10 @@ use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Targe
 use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::desktop::parse_pop_url;
 use super::keys::{NumberKey, QueueKey, SiteKey};
 use super::read::{Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
-use super::desktop::parse_pop_url;
-use super::{bind, tables, display};
+use super::{bind, display, tables};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;

@@ -51,7 +51,8 @@ fn find_cross_client_use(site: &Site, script: &str, owner: &ClientName) -> Optio
 fn check_price(site: &Site, outcome: &Located<String>) -> Result<(), OperatorError> {
     let (name, unit) = (&outcome.value, PricedUnit::Outcome(outcome.value.clone()));
     for (client, spec) in &site.clients {
-        if spec.prices.iter().any(|price| price.per == unit) && !site.outcomes_for(Some(client)).any(|outcome_name| outcome_name == name)
+        if spec.prices.iter().any(|price| price.per == unit)
+            && !site.outcomes_for(Some(client)).any(|outcome_name| outcome_name == name)
         {
             let what = format!("client {client} has a price for outcome \"{name}\", but no such outcome");
             let next = "add the outcome for this client, or remove the price";

@@ -117,7 +117,8 @@ impl SiteReader<'_> {
         let in_call_keys = in_call_codes(&codes).map(|(key, _)| key);
         let is_in_call = |key: &str| in_call_keys.contains(&key);
         let all = || {
-            configured.iter()
+            configured
+                .iter()
                 .copied()
                 .chain(Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"))
                 .chain(follow_me)

@@ -161,7 +161,9 @@ impl SiteReader<'_> {
         }
         if spec.token_url.is_some() {
             part.required("client_id")?;
-        } else if let Some((key, location)) = OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?))) {
+        } else if let Some((key, location)) =
+            OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?)))
+        {
             let what = format!("`{key}` applies only to OAuth");
             return Err(value_error(what, "remove it, or use `token_url`", location));
         }

@@ -77,7 +77,9 @@ pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::bound(
     "\"00\"",
     "international dialling prefix, such as `00`; the default depends on `country`",
     |site| {
-        bind::parsed(&mut site.numbering.international_prefix, |text| parse_digits(&text, "international_prefix = \"00\""))
+        bind::parsed(&mut site.numbering.international_prefix, |text| {
+            parse_digits(&text, "international_prefix = \"00\"")
+        })
     },
 )
 .since(1);

@@ -16,7 +16,7 @@ use strowger_model::site::{
     RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
 };
 
-use super::{campaign, hours, kinds, limit, external_crm, range, segmentation, display};
+use super::{campaign, display, external_crm, hours, kinds, limit, range, segmentation};
 use crate::warnings;
 
 /// Agents listed by name per queue; the rest are only counted.
@@ -293,7 +293,9 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             Some(otherwise) => format!("routes to {} (if invalid {})", step.template, format_ivr_target(otherwise)),
             None => format!("routes to {}", step.template),
         },
-        FlowStep::Directory(step) => format!("offers dial-by-name (without a match {})", format_ivr_target(&step.otherwise)),
+        FlowStep::Directory(step) => {
+            format!("offers dial-by-name (without a match {})", format_ivr_target(&step.otherwise))
+        }
     });
     format!("{name}: {}{}", steps.collect::<Vec<_>>().join(", then "), direct_dial(&spec.attendant))
 }

@@ -10,10 +10,10 @@ use strowger_model::site::{ClientSpec, DesktopSpec, RateSpec, SegmentSpec, Site}
 
 use super::keys::SiteKey;
 use super::{
-    ParsedSite, cases, centre, codes, contact, crm_sync, credential, fax, hours, kinds, kpi, language, limit, lookup,
-    mailbox, network, external_crm, paging, parking, privacy, provisioning, public, quality, range, read, report,
-    ring_group, room, route, saved_report, script, secure_dtmf, segmentation, station, stream, tables, training, transcription,
-    web, webhook, display, desktop,
+    ParsedSite, cases, centre, codes, contact, credential, crm_sync, desktop, display, external_crm, fax, hours, kinds,
+    kpi, language, limit, lookup, mailbox, network, paging, parking, privacy, provisioning, public, quality, range,
+    read, report, ring_group, room, route, saved_report, script, secure_dtmf, segmentation, station, stream, tables,
+    training, transcription, web, webhook,
 };
 
 /// Maximum diff length; further lines are only counted.

@@ -2,8 +2,8 @@
 
 use strowger_model::conversation::{Medium, MessageContent};
 use strowger_model::site::EmailSpec;
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::mail_server::{Endpoint, can_send_password, is_address, is_server_url};
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
@@ -46,7 +46,9 @@ pub(super) const EMAIL: &[AccountKey] = &[
         |spec| bind::parsed(&mut spec.email.signature, parse_signature),
     )
     .since(3)
-    .display_with(|spec| display::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
+    .display_with(|spec| {
+        display::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())
+    }),
     AccountKey::bound(
         "imap",
         "\"imaps://mail.example\"",

@@ -89,9 +89,12 @@ pub(super) const RULE: &[RuleKey] = &[
     )
     .since(3)
     .display_with(|rule| display::list(rule.headers.iter().map(|(name, text)| format!("{name}:{text}")))),
-    RuleKey::bound("queue", "\"main\"", "queue for the new conversation; must belong to the account's client", |rule| {
-        bind::queue(&mut rule.queue)
-    })
+    RuleKey::bound(
+        "queue",
+        "\"main\"",
+        "queue for the new conversation; must belong to the account's client",
+        |rule| bind::queue(&mut rule.queue),
+    )
     .since(3),
     RuleKey::number(
         "priority",

@@ -296,7 +296,9 @@ mod tests {
 
     #[test]
     fn crm_scopes_must_not_overlap() {
-        let other = |lines: &str| format!("{CUSTOMER_LOOKUP}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CUSTOMER_LOOKUP}{lines}");
+        let other = |lines: &str| {
+            format!("{CUSTOMER_LOOKUP}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CUSTOMER_LOOKUP}{lines}")
+        };
         assert!(site(&other("queues = [\"main\"]")).is_ok());
         let error = site(&other("client = \"acme\"")).map(|_| ());
         let error = error.expect_err("overlapping scopes").to_string();

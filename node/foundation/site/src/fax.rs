@@ -5,7 +5,7 @@ use strowger_platform::operator_error::OperatorError;
 
 use super::bind;
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, parse_email_address, insert_unique, invalid_value, read_name};
+use super::read::{Part, SiteReader, insert_unique, invalid_value, parse_email_address, read_name};
 
 type FaxKey = SiteKey<FaxSpec>;
 
@@ -46,7 +46,8 @@ pub(super) const FAX: &[FaxKey] = &[
     FaxKey::flag("t38", "false", "whether to offer and accept T.38; otherwise G.711 is used", |fax| &mut fax.t38)
         .since(2),
     FaxKey::number("channels", "2", 1..=32, "concurrent calls in each direction", |fax| &mut fax.channels).since(2),
-    FaxKey::number("attempts", "5", 1..=10, "maximum call attempts for an outbound fax", |fax| &mut fax.attempts).since(2),
+    FaxKey::number("attempts", "5", 1..=10, "maximum call attempts for an outbound fax", |fax| &mut fax.attempts)
+        .since(2),
     FaxKey::seconds("retry_s", "60", 1..=3_600, "retry interval", |fax| &mut fax.retry_ms).since(2),
 ];
 

@@ -11,7 +11,9 @@ use strowger_platform::operator_error::{OperatorError, code};
 use super::bind;
 use super::keys::{SiteKey, read_into};
 use super::read::{Part, SiteReader, invalid_value};
-use crate::simulation::{BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, parse_bot_result, is_dtmf_sequence, simulate};
+use crate::simulation::{
+    BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, is_dtmf_sequence, parse_bot_result, simulate,
+};
 
 type TestKey = SiteKey<FlowTest>;
 

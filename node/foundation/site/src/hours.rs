@@ -34,7 +34,11 @@ pub(super) const HOURS: &[HoursKey] = &[
     night_mode::UNTIL,
 ];
 
-const fn day_of_week<const DAY: usize>(name: &'static str, example: &'static str, description: &'static str) -> HoursKey {
+const fn day_of_week<const DAY: usize>(
+    name: &'static str,
+    example: &'static str,
+    description: &'static str,
+) -> HoursKey {
     HoursKey::text(name, example, description, |_, hours, text| {
         hours.week[DAY] = parse_spans(&text)?;
         Ok(())

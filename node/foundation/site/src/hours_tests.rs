@@ -101,7 +101,8 @@ fn precomputed_open_times_match_per_day_results() {
             assert!(upcoming.until.since(now) >= 15 * 86_400_000);
             let mut date = first;
             for _ in 0..14 {
-                let day = OpenTimes { name: upcoming.name.clone(), until: upcoming.until, open: open_times_on(spec, date) };
+                let day =
+                    OpenTimes { name: upcoming.name.clone(), until: upcoming.until, open: open_times_on(spec, date) };
                 assert!(!day.open.is_empty());
                 for (from, to) in &day.open {
                     for at in [from.0, to.0 - 1] {

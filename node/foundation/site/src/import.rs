@@ -115,7 +115,8 @@ impl Import {
     }
 
     fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
-        read::check_name(&user.extension).map_err(|reason| Error::new(reason, "use letters, digits and . - _ + * #"))?;
+        read::check_name(&user.extension)
+            .map_err(|reason| Error::new(reason, "use letters, digits and . - _ + * #"))?;
         let name = Located { value: user.extension.clone(), location: String::new() };
         typos::check_typo(&name).map_err(|error| Error::new(error.what, error.next))?;
         Err(match self.site.extensions.get(extension) {
@@ -156,7 +157,8 @@ impl Importer {
         let result = &mut self.result;
         result.check(&user, &extension)?;
         if let Some(number) = &mut user.emergency_caller_id {
-            *number = super::emergency::parse_caller_id(number, "").map_err(|error| Error::new(error.what, error.next))?;
+            *number =
+                super::emergency::parse_caller_id(number, "").map_err(|error| Error::new(error.what, error.next))?;
         }
         if let Some(password) = user.password.take() {
             result.passwords.insert(extension.clone(), password);
@@ -247,7 +249,8 @@ impl Importer {
 
     fn remove_missing(&mut self, file: &str) -> Result<(), OperatorError> {
         let result = &mut self.result;
-        let missing: BTreeSet<Extension> = result.site.imported.iter().filter(|extension| !result.is_in_file(extension)).cloned().collect();
+        let missing: BTreeSet<Extension> =
+            result.site.imported.iter().filter(|extension| !result.is_in_file(extension)).cloned().collect();
         for extension in &missing {
             let mailbox = format!("mailbox:{extension}");
             let is_referenced = self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());

@@ -12,8 +12,8 @@ use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{
     AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode, FromUserMode,
     MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel, Provisioning, QueueSpec,
-    ReceiptIds, RecordRule, RelaxStep, ReportInterval, ReportChart, ReportSchedule, ReportFormat, ReportSubject, RingOrder,
-    RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy, TrunkAuth, TrunkDtmfMode, TrunkSpec,
+    ReceiptIds, RecordRule, RelaxStep, ReportChart, ReportFormat, ReportInterval, ReportSchedule, ReportSubject,
+    RingOrder, RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy, TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
 use strowger_model::statistics::counters::Formula;
 use strowger_model::targets::metric::Metric;
@@ -21,8 +21,8 @@ use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::bind::Binding;
-use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::display;
+use super::read::{Part, SiteReader, invalid_value, value_error};
 
 /// One key of a section that describes an `S`.
 pub(super) struct SiteKey<S: 'static> {

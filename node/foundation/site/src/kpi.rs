@@ -10,8 +10,8 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, parse_email_address, insert_unique, invalid_value, read_name, too_many,
-    value_error,
+    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, parse_email_address, read_name,
+    too_many, value_error,
 };
 use super::{bind, display};
 

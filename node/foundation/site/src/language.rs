@@ -207,8 +207,10 @@ impl SiteReader<'_> {
         (name, text): (&str, &str),
         (utterance, location): (&Utterance, &str),
     ) -> Result<BlobId, OperatorError> {
-        let mut recordings =
-            source.path.iter().flat_map(|path| PROMPT_SET_AUDIO_SUFFIXES.map(|suffix| format!("{path}/{name}{suffix}")));
+        let mut recordings = source
+            .path
+            .iter()
+            .flat_map(|path| PROMPT_SET_AUDIO_SUFFIXES.map(|suffix| format!("{path}/{name}{suffix}")));
         if let Some(value) = recordings.find(|path| self.attachments.contains_key(path)) {
             let location = location.to_owned();
             return self.audio(&Located { value, location });

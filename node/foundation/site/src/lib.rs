@@ -5,6 +5,7 @@
 //! stores or applies anything. The caller supplies the TTS engine ([`read_with_tts`]).
 
 mod account;
+pub mod audio;
 mod bind;
 mod campaign;
 mod campaign_content;
@@ -20,25 +21,29 @@ mod client_content;
 mod codes;
 mod connector;
 mod contact;
-mod crm_sync;
 mod credential;
 mod crm;
+mod crm_sync;
 pub mod describe;
+mod desktop;
 mod device;
 mod dialer;
 pub mod diff;
+mod display;
 pub mod edit;
 mod email;
 mod email_intake;
 pub mod emergency;
+pub mod errors;
+mod external_crm;
 mod fax;
 pub mod files;
 mod flow_test;
 mod foreign;
+mod global;
 mod holiday;
 pub mod hours;
 pub mod import;
-pub mod stored_files;
 mod keys;
 mod kinds;
 mod kpi;
@@ -48,11 +53,9 @@ pub mod limit;
 pub mod limits;
 mod lookup;
 mod mailbox;
-pub mod errors;
 mod naming;
 mod network;
 mod night_mode;
-mod external_crm;
 mod paging;
 mod parking;
 pub mod phones;
@@ -75,19 +78,18 @@ mod route;
 #[cfg(test)]
 mod route_tests;
 mod saved_report;
-mod tts;
 pub mod screen_pop_url;
 mod script;
 pub mod script_versions;
-mod secure_dtmf;
 mod secure;
-pub mod sheet;
-mod typos;
-mod sms;
-pub mod audio;
-pub mod sources;
+mod secure_dtmf;
 mod segmentation;
+pub mod sheet;
+pub mod simulation;
+mod sms;
+pub mod sources;
 mod station;
+pub mod stored_files;
 mod stream;
 mod tables;
 mod target;
@@ -95,14 +97,12 @@ mod training;
 mod transcription;
 mod treatment;
 mod trunk;
+mod tts;
+mod typos;
 pub mod users;
-pub mod simulation;
 pub mod warnings;
 mod web;
 mod webhook;
-mod global;
-mod display;
-mod desktop;
 pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,8 +113,8 @@ use strowger_model::site::Site;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
 
-pub use self::keys::NewestKey;
 use self::errors::SiteErrors;
+pub use self::keys::NewestKey;
 
 use crate::naming::value_error;
 
@@ -199,10 +199,10 @@ pub fn read_with_tts(
 #[cfg(test)]
 mod carrier_tests;
 #[cfg(test)]
+mod external_target_tests;
+#[cfg(test)]
 mod hours_tests;
 #[cfg(test)]
 mod keys_tests;
-#[cfg(test)]
-mod external_target_tests;
 #[cfg(test)]
 mod tests;

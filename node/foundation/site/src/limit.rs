@@ -16,7 +16,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey};
 use super::read::{Part, SiteReader, duplicate, invalid_value};
-use super::{bind, describe, premium, range, display};
+use super::{bind, describe, display, premium, range};
 
 const COUNT_MAX: u64 = 1_000_000_000;
 const PREFIX_DIGITS_MAX: usize = 20;
@@ -488,8 +488,10 @@ pub(super) fn apply_defaults(site: &mut Site) {
     rules.append(&mut site.tariff.numbers);
     site.tariff.numbers = rules;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let (start, end) =
-        (Timestamp::from_second(OFFSET_RANGE_S.0).unwrap_or_default(), Timestamp::from_second(OFFSET_RANGE_S.1).unwrap_or_default());
+    let (start, end) = (
+        Timestamp::from_second(OFFSET_RANGE_S.0).unwrap_or_default(),
+        Timestamp::from_second(OFFSET_RANGE_S.1).unwrap_or_default(),
+    );
     let first = (TimeMs(0), zone.to_offset(start).seconds());
     let transitions = zone.following(start);
     let transitions = transitions.take_while(|transition| transition.timestamp() < end);

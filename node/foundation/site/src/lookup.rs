@@ -6,9 +6,9 @@ use axum::http::Uri;
 use strowger_model::ids::LookupName;
 use strowger_model::limits::LOOKUP_FIELDS;
 use strowger_model::site::{LookupSource, LookupSpec};
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::http_client::parse_ca_certificates;
 use strowger_platform::lookup::http::KEY_PLACEHOLDER;
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::credential::parse_api_token;

@@ -7,8 +7,8 @@ use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, read_into};
-use super::read::{Part, SiteReader, duplicate, parse_email_address, expand_names, invalid_value, value_error};
-use super::{bind, range, display};
+use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, parse_email_address, value_error};
+use super::{bind, display, range};
 use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use strowger_dialplan::numbering;
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::mail_server;
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 
 use super::read::Part;
@@ -82,7 +82,11 @@ pub(super) fn parse_value<T: FromStr>(text: &Located<String>, expected: &str) ->
     text.value.parse().map_err(|_| invalid_value(text, expected, "correct the value"))
 }
 
-pub(super) fn value_error(what: impl Into<String>, next: impl Into<String>, location: impl Into<String>) -> OperatorError {
+pub(super) fn value_error(
+    what: impl Into<String>,
+    next: impl Into<String>,
+    location: impl Into<String>,
+) -> OperatorError {
     OperatorError::new(code::SITE_VALUE, what, next).at(location)
 }
 

@@ -8,7 +8,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, TrunkKey};
 use super::read::{Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error};
-use super::{sources, display};
+use super::{display, sources};
 
 type NetworkKey = SiteKey<NetworkSpec>;
 

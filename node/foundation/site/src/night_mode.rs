@@ -7,7 +7,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, one_of};
 use super::read::{Part, SiteReader, value_error};
-use super::{bind, codes, paging, range, display};
+use super::{bind, codes, display, paging, range};
 
 pub(super) const CODE: HoursKey = HoursKey::bound(
     "night_code",

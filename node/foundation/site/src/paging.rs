@@ -11,7 +11,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, SiteKey};
 use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error};
-use super::{emergency, display};
+use super::{display, emergency};
 
 type PageKey = SiteKey<PageSpec>;
 

@@ -5,7 +5,7 @@ use strowger_platform::operator_error::OperatorError;
 
 use super::keys::ParkKey;
 use super::read::{Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name};
-use super::{emergency, display};
+use super::{display, emergency};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[

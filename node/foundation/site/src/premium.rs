@@ -141,8 +141,9 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
         }
         for wider in rules() {
             all.retain(|rule| {
-                let is_within =
-                    rule.prefix == wider.prefix || wider.max_digits == 0 || (1..=wider.max_digits).contains(&rule.max_digits);
+                let is_within = rule.prefix == wider.prefix
+                    || wider.max_digits == 0
+                    || (1..=wider.max_digits).contains(&rule.max_digits);
                 !(is_within && rule.prefix.starts_with(&wider.prefix))
             });
         }

@@ -6,10 +6,10 @@ use strowger_model::site::{PhoneModel, Target};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
+use super::display;
 use super::keys::{NameKey, ProvisioningKey, read_into};
 use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::sources::parse_network;
-use super::display;
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
 use crate::phones::{Settings, blf_target, feature_keys, template};

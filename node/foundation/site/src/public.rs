@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::global::unusable_reason;
 use super::keys::PublicKey;
 use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
 use super::sources::parse_network;
-use super::global::unusable_reason;
 use super::{bind, display};
 
 pub(super) const PUBLIC: &[PublicKey] = &[
@@ -17,7 +17,9 @@ pub(super) const PUBLIC: &[PublicKey] = &[
         "\"203.0.113.5\"",
         "public IP address of the NAT router, as seen by carriers and remote phones",
         |public| {
-            bind::resolved(&mut public.address, |reader, text| parse_public_address(&text, &reader.parsed.site.service_addresses))
+            bind::resolved(&mut public.address, |reader, text| {
+                parse_public_address(&text, &reader.parsed.site.service_addresses)
+            })
         },
     )
     .since(1)

@@ -23,36 +23,45 @@ type RuleKey = SiteKey<SamplingRule>;
 /// Maximum length of a title or help text. Each review stores a copy.
 const TEXT_CHARS_MAX: usize = 300;
 
-pub(super) const SCORECARD: &[ScorecardKey] = &[
-    ScorecardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
-    ScorecardKey::bound("title", "\"Customer service\"", "display name", |scorecard| bind::parsed(&mut scorecard.title, short_text))
+pub(super) const SCORECARD: &[ScorecardKey] =
+    &[
+        ScorecardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
+        ScorecardKey::bound("title", "\"Customer service\"", "display name", |scorecard| {
+            bind::parsed(&mut scorecard.title, short_text)
+        })
         .since(2),
-    ScorecardKey::bound("client", "\"acme\"", "restricts the scorecard to this client's contacts; shared by default", |scorecard| {
-        bind::client(&mut scorecard.client)
-    })
-    .since(2),
-    ScorecardKey::number("pass_percent", "85", 0..=100, "minimum passing score", |scorecard| &mut scorecard.pass_percent).since(2),
-    ScorecardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |scorecard| {
-        &mut scorecard.agent_playback
-    })
-    .since(2),
-    ScorecardKey::custom(
-        "criteria",
-        "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
-        "1 to 50 questions; see below",
-        |reader, scorecard, part| {
-            scorecard.criteria = reader.criteria(part)?;
-            Ok(())
-        },
-    )
-    .since(2)
-    .required()
-    .display_with(|scorecard| {
-        display::list(
-            scorecard.criteria.iter().map(|criterion| format!("{} ({})", criterion.name, non_default_values(CRITERION, criterion).join(", "))),
+        ScorecardKey::bound(
+            "client",
+            "\"acme\"",
+            "restricts the scorecard to this client's contacts; shared by default",
+            |scorecard| bind::client(&mut scorecard.client),
         )
-    }),
-];
+        .since(2),
+        ScorecardKey::number("pass_percent", "85", 0..=100, "minimum passing score", |scorecard| {
+            &mut scorecard.pass_percent
+        })
+        .since(2),
+        ScorecardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |scorecard| {
+            &mut scorecard.agent_playback
+        })
+        .since(2),
+        ScorecardKey::custom(
+            "criteria",
+            "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
+            "1 to 50 questions; see below",
+            |reader, scorecard, part| {
+                scorecard.criteria = reader.criteria(part)?;
+                Ok(())
+            },
+        )
+        .since(2)
+        .required()
+        .display_with(|scorecard| {
+            display::list(scorecard.criteria.iter().map(|criterion| {
+                format!("{} ({})", criterion.name, non_default_values(CRITERION, criterion).join(", "))
+            }))
+        }),
+    ];
 
 pub(super) const CRITERION: &[CriterionKey] = &[
     CriterionKey::manual("name", "\"solution\"", "unique within the scorecard").since(2).required(),

@@ -14,16 +14,16 @@ use strowger_platform::toml_reader::{Located, Section};
 
 use super::centre::NameRefs;
 use super::device::expand_contact;
-use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, read_into};
 use super::errors::{ErrorCollector, SiteErrors};
-pub(super) use super::naming::{
-    bounded_line, check_limit, check_name, check_reference, duplicate, parse_email_address, expand_names, insert_unique,
-    invalid_value, normalize_number, parse_value, read_label, read_name, too_many, validate_name, value_error,
-};
 use super::global::{MONITORING, parse_digest_algorithms, parse_domain, parse_service_addresses};
+use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, read_into};
+pub(super) use super::naming::{
+    bounded_line, check_limit, check_name, check_reference, duplicate, expand_names, insert_unique, invalid_value,
+    normalize_number, parse_email_address, parse_value, read_label, read_name, too_many, validate_name, value_error,
+};
 use super::{
-    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording, tts, script, secure,
-    typos, tables, users, display, desktop,
+    ParsedSite, bind, client, crm, desktop, display, emergency, hours, import, language, limit, mailbox, recording,
+    script, secure, tables, tts, typos, users,
 };
 use crate::limits;
 
@@ -457,7 +457,8 @@ pub(super) fn read_site(
     reader.read_sections("segment", segments, SiteReader::customer_segment);
     reader.read_sections("campaign", campaigns, SiteReader::campaign);
     super::script::accept::apply_survey_defaults(&mut reader.parsed.site);
-    let target_checks = [reader.resolve_voicemail_operator(), reader.check_queue_references(), reader.check_exit_targets()];
+    let target_checks =
+        [reader.resolve_voicemail_operator(), reader.check_queue_references(), reader.check_exit_targets()];
     let cross_checks = [
         reader.check_group_cycles(),
         reader.check_caller_ids(),
@@ -467,10 +468,10 @@ pub(super) fn read_site(
         reader.check_case_campaigns(),
         reader.check_case_actions(),
     ];
-    let checks = target_checks.into_iter().chain(cross_checks).chain([
-        reader.check_scripts(),
-        reader.check_priced_outcomes().and_then(|()| reader.resolve_client_content()),
-    ]);
+    let checks = target_checks
+        .into_iter()
+        .chain(cross_checks)
+        .chain([reader.check_scripts(), reader.check_priced_outcomes().and_then(|()| reader.resolve_client_content())]);
     let failures = checks.filter_map(Result::err);
     failures.for_each(|error| reader.errors.add(error));
     reader.read_sections("codes", codes, SiteReader::codes);

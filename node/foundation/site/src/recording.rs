@@ -4,10 +4,10 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
 use strowger_platform::operator_error::OperatorError;
 
+use super::display;
 use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey, SiteKey};
 use super::read::{Part, value_error};
 use super::treatment::parse_dtmf;
-use super::display;
 use crate::limits;
 
 const EXAMPLE: &str = "\"on-demand\"";

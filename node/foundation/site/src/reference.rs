@@ -5,9 +5,9 @@ use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, 
 use super::edit::schema::Section;
 use super::keys::{SiteKey, alternatives};
 use super::{
-    campaign, campaign_content, cases, centre, codes, crm_sync, flow_test, hours, kinds, language, limit, lookup, mailbox,
-    external_crm, parking, price, privacy, provisioning, public, read, report, ring_group, room, script, secure_dtmf, segmentation,
-    tables, webhook, display, desktop,
+    campaign, campaign_content, cases, centre, codes, crm_sync, desktop, display, external_crm, flow_test, hours,
+    kinds, language, limit, lookup, mailbox, parking, price, privacy, provisioning, public, read, report, ring_group,
+    room, script, secure_dtmf, segmentation, tables, webhook,
 };
 
 const HEAD: &str = "# Site file reference
@@ -227,7 +227,11 @@ fn build() -> Reference {
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
         &[lookup::LOOKUP],
     );
-    doc.section("[[copy]]", "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).", &[crm_sync::CRM_SYNC]);
+    doc.section(
+        "[[copy]]",
+        "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).",
+        &[crm_sync::CRM_SYNC],
+    );
     doc.section(
         "[[crm]]",
         "Caller identification from an external CRM, and call write-back. See [external \
@@ -388,7 +392,11 @@ fn add_crm_sections(doc: &mut Reference) {
          values](../supervisors/segments.md#computed-values).",
         &[segmentation::VALUE],
     );
-    doc.section("[[segment]]", "Customer segments. See [segments](../supervisors/segments.md).", &[segmentation::SEGMENT]);
+    doc.section(
+        "[[segment]]",
+        "Customer segments. See [segments](../supervisors/segments.md).",
+        &[segmentation::SEGMENT],
+    );
     doc.section(
         "[[campaign]]",
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",

@@ -1,13 +1,14 @@
 //! The `[[report]]` section: scheduled reports.
 
 use strowger_model::ids::ReportName;
-use strowger_model::site::{ReportInterval, ReportSchedule, ReportFormat, ReportSubject, ReportSpec};
+use strowger_model::site::{ReportFormat, ReportInterval, ReportSchedule, ReportSpec, ReportSubject};
 use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
-    Part, SiteReader, check_limit, parse_email_address, insert_unique, invalid_value, read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, insert_unique, invalid_value, parse_email_address, read_name, validate_name,
+    value_error,
 };
 use super::{bind, display};
 use crate::limits;

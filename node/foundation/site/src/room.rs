@@ -8,7 +8,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error};
-use super::{bind, emergency, import, typos, display};
+use super::{bind, display, emergency, import, typos};
 use crate::limits;
 
 type RoomKey = SiteKey<RoomSpec>;

@@ -11,7 +11,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::RouteKey;
 use super::paging::resolve_extensions;
 use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
-use super::{limits, range, display};
+use super::{display, limits, range};
 
 const DIAL_STRING_HINT: &str = "use digits, * and #, with an optional leading +";
 
@@ -76,8 +76,10 @@ pub(super) const ROUTE: &[RouteKey] = &[
     )
     .since(3)
     .display_with(|route| display::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
-    RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reader, route, text| reader.set_route_trunks(route, &[text]))
-        .since(1),
+    RouteKey::text("trunk", "\"carrier\"", "trunk to use", |reader, route, text| {
+        reader.set_route_trunks(route, &[text])
+    })
+    .since(1),
     RouteKey::texts(
         "trunks",
         "[\"carrier\"]",

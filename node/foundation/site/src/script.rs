@@ -16,7 +16,7 @@ use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, FlowName, HoursName, LookupName, MenuName};
 use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_model::ivr::speech::DtmfDigit;
-use strowger_model::limits::{INPUT_DIGITS, INPUT_ATTEMPTS, INPUT_TIMEOUT_MS, LOOKUP_TIMEOUT_MS};
+use strowger_model::limits::{INPUT_ATTEMPTS, INPUT_DIGITS, INPUT_TIMEOUT_MS, LOOKUP_TIMEOUT_MS};
 use strowger_model::site::{
     Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec,
     NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
@@ -30,7 +30,7 @@ use super::read::{
     Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of, read_name, validate_name,
     value_error,
 };
-use super::{bind, tts, secure_dtmf, display};
+use super::{bind, display, secure_dtmf, tts};
 use crate::{limits, screen_pop_url};
 
 type MenuKey = SiteKey<MenuSpec>;
@@ -380,7 +380,11 @@ struct StepKind {
     optional: &'static [&'static str],
 }
 
-const fn step_kind(name: &'static str, required: &'static [&'static str], optional: &'static [&'static str]) -> StepKind {
+const fn step_kind(
+    name: &'static str,
+    required: &'static [&'static str],
+    optional: &'static [&'static str],
+) -> StepKind {
     StepKind { name, required, optional }
 }
 

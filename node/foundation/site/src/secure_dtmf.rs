@@ -11,7 +11,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::SiteKey;
 use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::script::parse_digit_range;
-use super::{bind, codes, lookup, display};
+use super::{bind, codes, display, lookup};
 use crate::limits;
 
 type SecureDtmfKey = SiteKey<SecureDtmfSpec>;
@@ -63,9 +63,12 @@ pub(super) const SECURE_DTMF: &[SecureDtmfKey] = &[
     .since(1)
     .required()
     .display_with(|spec| format!("{}-{}", spec.check.min, spec.check.max)),
-    SecureDtmfKey::flag("check_digit", "true", "whether to validate the check digit (Luhn), as on payment cards", |spec| {
-        &mut spec.check.has_check_digit
-    })
+    SecureDtmfKey::flag(
+        "check_digit",
+        "true",
+        "whether to validate the check digit (Luhn), as on payment cards",
+        |spec| &mut spec.check.has_check_digit,
+    )
     .since(1),
     SecureDtmfKey::text(
         "look_up",

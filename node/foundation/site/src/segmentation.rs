@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use strowger_model::crm::formula::{self, Formula, FormulaSchema, Type};
 use strowger_model::crm::segmentation::{BaseSchema, SEGMENTS};
-use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueType, ValueSpec};
+use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueSpec, ValueType};
 use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::SiteKey;
-use super::kinds::{parse_display_text, read_identifier, parse_title};
+use super::kinds::{parse_display_text, parse_title, read_identifier};
 use super::read::{
     Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error,
 };
@@ -96,7 +96,9 @@ pub(super) const VALUE: &[ValueKey] = &[
         "example",
         "\"898 after purchases for 499 and for 399\"",
         "worked example that explains the value to users",
-        |value| bind::parsed(&mut value.example, |text| parse_display_text(text, "an example", limits::OFFER_CHARS_MAX)),
+        |value| {
+            bind::parsed(&mut value.example, |text| parse_display_text(text, "an example", limits::OFFER_CHARS_MAX))
+        },
     )
     .since(1)
     .required(),
@@ -164,7 +166,9 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "offer",
         "\"Offer the warranty for five years\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
-        |segment| bind::parsed(&mut segment.offer, |text| parse_display_text(text, "an offer", limits::OFFER_CHARS_MAX)),
+        |segment| {
+            bind::parsed(&mut segment.offer, |text| parse_display_text(text, "an offer", limits::OFFER_CHARS_MAX))
+        },
     )
     .since(1),
     SegmentKey::bound(

@@ -8,7 +8,7 @@ use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
-use strowger_model::ivr::flow::secure_dtmf::{SecureDtmfLookupRequest, SecretDigits, SecureDtmfVerdict};
+use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecureDtmfLookupRequest, SecureDtmfVerdict};
 use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Script, Site, Target};
@@ -170,12 +170,8 @@ fn mock_bot(
     for name in report.data.keys().filter(|name| !is_declared(name)) {
         result.push_str(&format!("; {name} is not in `fields`"));
     }
-    let step = api::FlowTestStep {
-        ivr,
-        prompt: format!("bot {bot}"),
-        lookup: Some(result),
-        ..api::FlowTestStep::default()
-    };
+    let step =
+        api::FlowTestStep { ivr, prompt: format!("bot {bot}"), lookup: Some(result), ..api::FlowTestStep::default() };
     Some((step, next.unwrap_or(IvrAction::HangUp)))
 }
 

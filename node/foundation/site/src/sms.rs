@@ -20,9 +20,12 @@ pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 7] = ["from", "to", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[
-    AccountKey::enumeration("protocol", "\"smpp\"", "protocol used to reach the [carrier](../operators/sms.md)", |spec| {
-        &mut spec.sms.protocol
-    })
+    AccountKey::enumeration(
+        "protocol",
+        "\"smpp\"",
+        "protocol used to reach the [carrier](../operators/sms.md)",
+        |spec| &mut spec.sms.protocol,
+    )
     .since(2),
     AccountKey::manual(
         "url",
@@ -116,7 +119,9 @@ pub(super) const SMS: &[AccountKey] = &[
         },
     )
     .since(2)
-    .display_with(|spec| display::list(spec.sms.fields.iter().map(|(name, gateway_name)| format!("{name}={gateway_name}")))),
+    .display_with(|spec| {
+        display::list(spec.sms.fields.iter().map(|(name, gateway_name)| format!("{name}={gateway_name}")))
+    }),
 ];
 
 fn is_digits(text: &str) -> bool {

@@ -12,7 +12,7 @@ use strowger_state::State;
 
 use super::keys::TrunkKey;
 use super::read::{Part, invalid_value, value_error};
-use super::{range, display};
+use super::{display, range};
 
 /// The longest IPv4 and IPv6 prefixes that count as wide for a public network: more than 256 addresses, or more than
 /// one subscriber line.

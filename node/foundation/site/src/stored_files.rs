@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SITE_LANGUAGES, SITE_SECRET_KEYS, is_prompt_set_file};
-use strowger_model::ids::{AccountId, BlobId, CrmSyncName, CrmName, LookupName, TrunkName, WebhookName};
+use strowger_model::ids::{AccountId, BlobId, CrmName, CrmSyncName, LookupName, TrunkName, WebhookName};
 use strowger_model::site::{Account, CredentialSpec, Site, TurnSpec};
 
 use super::files::collect_paths;

@@ -49,7 +49,8 @@ impl SiteReader<'_> {
         let matches = matches.map(|(kind, _)| format!("{kind}:{name}"));
         let scripts = self.scripts.iter().map(|declared| declared.value.clone());
         let scripts = scripts.map(|script| Target::Script(script).to_string());
-        let scripts = scripts.filter(|target| target.split_once(':').is_some_and(|(_, script_name)| script_name == name));
+        let scripts =
+            scripts.filter(|target| target.split_once(':').is_some_and(|(_, script_name)| script_name == name));
         let matches: Vec<String> = matches.chain(scripts).collect();
         let syntax = "queue:NAME, extension:NUMBER, ring_group:NAME, menu:NAME, flow:NAME, mailbox:NAME, fax:NAME or \
                    outside:NUMBER";

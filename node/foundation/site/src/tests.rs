@@ -206,11 +206,9 @@ fn calls_out_and_emergency_numbers_have_defaults() {
     assert!(music.is_some());
     assert_eq!(site.music, music, "defaults to a queue's music");
 
-    let text = VALID_SITE.replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1).replacen(
-        "range = \"1001-1020\"",
-        "range = \"1001-1020\"\ncalls_out = 0",
-        1,
-    );
+    let text = VALID_SITE
+        .replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1)
+        .replacen("range = \"1001-1020\"", "range = \"1001-1020\"\ncalls_out = 0", 1);
     let custom = read("s", &text, &attachments()).expect("valid").site;
     assert_eq!(calls_out(&custom, "1001"), Some(0));
     assert!(custom.emergency.contains("999") && custom.emergency.contains("110"));
@@ -364,7 +362,8 @@ fn parses_weighted_failover_lists() {
         );
     let site = read("s", &text, &attachments()).expect("valid").site;
     let trunk = site.trunks.get(&"peer".into()).expect("a trunk");
-    let weights: Vec<(&str, u32)> = trunk.destinations.iter().map(|entry| (entry.value.as_str(), entry.weight)).collect();
+    let weights: Vec<(&str, u32)> =
+        trunk.destinations.iter().map(|entry| (entry.value.as_str(), entry.weight)).collect();
     assert_eq!(weights, [("sip:127.0.0.50:5070", 3), ("sip:127.0.0.51:5070", 0)]);
     assert_eq!((trunk.cps, trunk.failover_ms), (10, 2_000));
     let expected = CallerId::Passthrough { strip: 1, prepend: "+49".to_owned() };

@@ -75,7 +75,8 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         |spec| &mut spec.mask_digits,
     )
     .since(2),
-    EndpointKey::number("concurrency", "1", 1..=16, "maximum concurrent requests", |spec| &mut spec.concurrency).since(2),
+    EndpointKey::number("concurrency", "1", 1..=16, "maximum concurrent requests", |spec| &mut spec.concurrency)
+        .since(2),
     EndpointKey::manual(
         "secret_file",
         "\"shop.secret\"",

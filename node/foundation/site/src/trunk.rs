@@ -11,7 +11,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
-use super::{carrier, secure, typos, sources, tables, display};
+use super::{carrier, display, secure, sources, tables, typos};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
@@ -29,7 +29,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             })?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|trunk| display::list(trunk.destinations.iter().map(display::weighted))),
     TrunkKey::texts(
         "sources",
@@ -42,7 +43,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.sources = sources.collect::<Result<_, _>>()?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|trunk| display::list(&trunk.sources)),
     TrunkKey::number(
         "channels",
@@ -50,14 +52,16 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         1..=100_000,
         "maximum concurrent calls across the cluster, inbound and outbound combined",
         |trunk| &mut trunk.channels,
-    ).since(1),
+    )
+    .since(1),
     TrunkKey::number(
         "cps",
         "20",
         0..=limits::TRUNK_CPS_MAX,
         "maximum calls per second, inbound and outbound combined; 0 = no limit",
         |trunk| &mut trunk.cps,
-    ).since(1),
+    )
+    .since(1),
     TrunkKey::number(
         "cps_out",
         "5",
@@ -65,15 +69,13 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "[outbound calls per second](../operators/carrier-outages.md#outbound-call-rate) across the \
          cluster; excess calls wait; 0 = no limit",
         |trunk| &mut trunk.cps_out,
-    ).since(3),
+    )
+    .since(3),
     super::network::TRUNK_NETWORK,
-    TrunkKey::seconds(
-        "failover_s",
-        "3",
-        1..=4,
-        "response timeout before failover to the next destination",
-        |trunk| &mut trunk.failover_ms,
-    ).since(1),
+    TrunkKey::seconds("failover_s", "3", 1..=4, "response timeout before failover to the next destination", |trunk| {
+        &mut trunk.failover_ms
+    })
+    .since(1),
     TrunkKey::text(
         "caller_id",
         "\"+4930123450\"",
@@ -85,7 +87,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             trunk.caller_id = parse_caller_id(&text)?;
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|trunk| format_caller_id(&trunk.caller_id)),
     TrunkKey::text(
         "forwarded_caller_id",
@@ -100,7 +103,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             };
             Ok(())
         },
-    ).since(2)
+    )
+    .since(2)
     .display_with(|trunk| String::from(if trunk.forwards_original_caller { "original" } else { "own" })),
     TrunkKey::flag(
         "may_dial_out",
@@ -108,7 +112,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "whether inbound calls may use outbound routes and reach emergency services \
          (trunk-to-trunk), at your cost",
         |trunk| &mut trunk.may_dial_out,
-    ).since(1),
+    )
+    .since(1),
     sources::ACCEPT_TOLL_FRAUD_RISK,
     TrunkKey::number(
         "qualify_s",
@@ -116,7 +121,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         0..=3_600,
         "qualify (SIP OPTIONS) interval for each destination; 0 = off",
         |trunk| &mut trunk.qualify_s,
-    ).since(1),
+    )
+    .since(1),
     TrunkKey::texts(
         "codecs",
         "[\"alaw\", \"ulaw\"]",
@@ -132,7 +138,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
             }
             Ok(())
         },
-    ).since(1)
+    )
+    .since(1)
     .display_with(|trunk| match trunk.codecs.len() {
         0 => "all except opus".to_owned(),
         _ => display::list(trunk.codecs.iter().map(|codec| display::codec(*codec))),
@@ -142,7 +149,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "\"events\"",
         "DTMF mode: `events` (RFC 4733), `info` (SIP INFO) or `sound` (in-band)",
         |trunk| &mut trunk.dtmf_mode,
-    ).since(1),
+    )
+    .since(1),
 ];
 
 impl SiteReader<'_> {
@@ -181,7 +189,11 @@ impl SiteReader<'_> {
         })
     }
 
-    pub(super) fn set_route_trunks(&self, route: &mut RouteSpec, texts: &[Located<String>]) -> Result<(), OperatorError> {
+    pub(super) fn set_route_trunks(
+        &self,
+        route: &mut RouteSpec,
+        texts: &[Located<String>],
+    ) -> Result<(), OperatorError> {
         let known = self.parsed.site.trunks.keys().map(TrunkName::as_str);
         route.trunks = parse_weighted_list(texts, |text| {
             check_reference("trunk", &text.value, &text.location, known.clone())?;

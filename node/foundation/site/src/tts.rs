@@ -11,10 +11,10 @@ use strowger_model::site::{Prompt, Script, Site};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 
-use super::keys::GlobalKey;
-use super::read::{SiteReader, check_name, invalid_value, value_error};
 use super::audio::check_total_size;
 use super::display;
+use super::keys::GlobalKey;
+use super::read::{SiteReader, check_name, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const VOICE: GlobalKey = GlobalKey::text(

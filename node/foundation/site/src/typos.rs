@@ -40,7 +40,9 @@ pub(super) fn suggest_number(text: &str) -> Option<String> {
         let tail = part.trim_start_matches(|c: char| !c.is_ascii_digit());
         let is_number = part.chars().count() >= NUMBER_DIGITS && !tail.is_empty();
         let is_non_ascii_digit = |c: char| !c.is_ascii() && c.is_numeric();
-        part.contains(is_non_ascii_digit) || !tail.chars().all(is_dialable) || is_number && !part.chars().all(is_dialable)
+        part.contains(is_non_ascii_digit)
+            || !tail.chars().all(is_dialable)
+            || is_number && !part.chars().all(is_dialable)
     };
     text.split(['-', '_', '.']).any(has_typo).then_some(corrected)
 }

@@ -84,7 +84,9 @@ pub(super) fn mailbox_spec(user: &User) -> MailboxSpec {
 /// Whether a caller ID is one of the site's numbers or a trunk's caller ID.
 pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) -> bool {
     let to_e164 = |number: &str| numbering::e164(&site.numbering, number);
-    let is_same = |candidate: &String| candidate == number || to_e164(candidate).is_some_and(|candidate| to_e164(number) == Some(candidate));
+    let is_same = |candidate: &String| {
+        candidate == number || to_e164(candidate).is_some_and(|candidate| to_e164(number) == Some(candidate))
+    };
     let mut trunks = site.trunks.values();
     if trunks.any(|trunk| matches!(&trunk.caller_id, CallerId::Fixed(candidate) if is_same(candidate))) {
         return true;

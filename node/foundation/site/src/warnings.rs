@@ -68,8 +68,8 @@ fn unreachable_ring_groups(site: &Site) -> Vec<String> {
     let reachable = describe::reachable_targets(site);
     let groups = site.ring_groups.keys();
     let unreachable = groups.filter(|name| !reachable.contains(&format!("ring_group:{name}")));
-    let lines =
-        unreachable.map(|name| format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target"));
+    let lines = unreachable
+        .map(|name| format!("nothing routes to ring group {name}: set its `numbers`, or use it as a target"));
     lines.collect()
 }
 
@@ -175,7 +175,9 @@ fn shadowed_extensions(site: &Site) -> Option<String> {
     let shadowed = range::collapse(shadowed).join(", ");
     let condition = if site.trunks.is_empty() { ", once a trunk is configured" } else { "" };
     (!shadowed.is_empty()).then(|| {
-        format!("calls to {shadowed} reach emergency services instead of the extension{condition}: renumber the extension")
+        format!(
+            "calls to {shadowed} reach emergency services instead of the extension{condition}: renumber the extension"
+        )
     })
 }
 
@@ -288,7 +290,8 @@ mod tests {
 
     #[test]
     fn warns_about_missing_country() {
-        for (country, expects_warning) in [("", true), ("country = \"49\"\n", false), ("countries = [\"DE\"]\n", false)] {
+        for (country, expects_warning) in [("", true), ("country = \"49\"\n", false), ("countries = [\"DE\"]\n", false)]
+        {
             let text = format!(
                 "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                  domain = \"t.example\"\n{country}[[extension]]\nrange = \"1001\"\n\

@@ -7,8 +7,8 @@ use strowger_model::site::{FailoverMode, Site};
 use strowger_platform::operator_error::OperatorError;
 use strowger_state::State;
 
-use super::read::{Part, invalid_value, value_error};
 use super::display;
+use super::read::{Part, invalid_value, value_error};
 
 /// Reads `preferred_zones`, after `service_addresses` and `takeover`.
 pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {

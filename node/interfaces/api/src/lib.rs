@@ -11,7 +11,6 @@ mod actors;
 mod alarms;
 mod appointments;
 mod blocklist;
-mod dashboard;
 mod ca;
 mod call_control;
 mod campaign_results;
@@ -21,13 +20,14 @@ mod columns;
 mod conversations;
 mod counted_events;
 mod customers;
+mod dashboard;
 mod dead_letters;
 mod desk;
 mod desk_lists;
 mod dialer;
+mod erasures;
 mod explanations;
 mod faxes;
-mod statistics;
 mod follow_me;
 mod hours;
 mod idempotency;
@@ -57,22 +57,22 @@ mod replay;
 mod reporting_copies;
 mod restore_hold;
 mod reviews;
-mod erasures;
 mod routes;
-mod tts;
 mod search;
 mod secure_dtmf;
+mod segmentation;
 mod segments;
 mod site_edits;
 mod sites;
-mod segmentation;
 mod statements;
+mod statistics;
 mod targets;
 mod tasks;
 mod training;
 mod transcripts;
 mod transfers;
 mod trunks;
+mod tts;
 mod users;
 mod wording;
 
@@ -87,9 +87,6 @@ pub use self::appointments::{
     Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit, Station,
 };
 pub use self::blocklist::{BlockedCaller, NewBlock};
-pub use self::dashboard::{
-    AbandonedCaller, Dashboard, DashboardAgent, DashboardCall, DashboardCaller, DashboardChannel, DashboardQueue, DashboardStats, DashboardTrend,
-};
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
 pub use self::call_control::{
     CallConferenceRequest, CallDataRequest, CallDtmfRequest, CallMonitorRequest, CallParkRequest, CallRecordRequest,
@@ -114,21 +111,25 @@ pub use self::customers::{
     CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction, MergeConflict, MergeRequest,
     PendingWriteBack, ScreenPopTest,
 };
+pub use self::dashboard::{
+    AbandonedCaller, Dashboard, DashboardAgent, DashboardCall, DashboardCaller, DashboardChannel, DashboardQueue,
+    DashboardStats, DashboardTrend,
+};
 pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
-    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskScreenPop, DeskChoice, DeskClient,
+    CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskChoice, DeskClient,
     DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall, DeskMessage, DeskOutcome, DeskOutcomes,
-    DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScript, DeskStep, DeskToday, DeskUnanswered,
-    DeskWrapUp, DueLead, Faq, FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
+    DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScreenPop, DeskScript, DeskStep, DeskToday,
+    DeskUnanswered, DeskWrapUp, DueLead, Faq, FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
 };
 pub use self::desk_lists::{
-    DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch, DeskMatches, DeskParticipant,
-    DeskHistoricalCall,
+    DeskConsult, DeskDestination, DeskDirectory, DeskHistoricalCall, DeskHistory, DeskInteraction, DeskMatch,
+    DeskMatches, DeskParticipant,
 };
 pub use self::dialer::{Compliance, Dialer};
+pub use self::erasures::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
 pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
-pub use self::statistics::{CallStats, STAT_DEFINITIONS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket};
 pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::idempotency::{
@@ -161,7 +162,7 @@ pub use self::recordings::{
     RecordingReviewRequest,
 };
 pub use self::records::{
-    Kind, KindField, HistoricalChange, HistoricalVersion, Record, RecordLine, RecordPatch, RecordRequest, RecordUpload,
+    HistoricalChange, HistoricalVersion, Kind, KindField, Record, RecordLine, RecordPatch, RecordRequest, RecordUpload,
     record_warning,
 };
 pub use self::replay::{Replay, ReplayAgent, ReplayContact, ReplayWait};
@@ -171,35 +172,35 @@ pub use self::reviews::{
     CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext, QualityScores,
     ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary, Scorecard, ScorecardCriterion,
 };
-pub use self::erasures::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
 pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
-pub use self::tts::{SITE_TTS_PREFIX, TtsPreviewRequest};
 pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secure_dtmf::{DeskSecureCapture, SecureCaptureResult};
-pub use self::segments::{Exit, CallMonitor, Party, Segment};
-pub use self::site_edits::{
-    EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
-};
-pub use self::sites::{
-    ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS,
-    PROMPT_SET_AUDIO_SUFFIXES, PROMPT_SET_TEXT_FILES, SiteChange, SiteUpload, SiteVersion, ffmpeg_command, is_prompt_set_file,
-    prompt_set_files,
-};
 pub use self::segmentation::{
     AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment, CustomerSegments, CustomerValue,
     MissingCount, MissingField, SalesFunnel, SegmentMatch, SegmentName, SegmentPreview, SegmentationRun,
 };
+pub use self::segments::{CallMonitor, Exit, Party, Segment};
+pub use self::site_edits::{
+    EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
+};
+pub use self::sites::{
+    ExtensionImport, ExtensionsImported, GeneratedSecret, PROMPT_SET_AUDIO_SUFFIXES, PROMPT_SET_TEXT_FILES,
+    SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SiteChange, SiteUpload, SiteVersion, ffmpeg_command,
+    is_prompt_set_file, prompt_set_files,
+};
 pub use self::statements::{Statement, StatementChange, StatementCharge, StatementMetric};
+pub use self::statistics::{CallStats, OutcomeCount, PauseTime, Report, STAT_DEFINITIONS, StatDefinition, WaitBucket};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
-    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead,
-    DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
+    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead, DeskTask,
+    DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
     TaskUpload, TasksImported,
 };
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
 pub use self::transfers::{FailedForward, Transfer};
 pub use self::trunks::{Destination, Trunk};
+pub use self::tts::{SITE_TTS_PREFIX, TtsPreviewRequest};
 pub use self::users::{
     AcceptInvitation, AgentPin, LoginRequest, LoginSession, NewUser, PasswordChange, SessionToken, TotpChange, TotpKey,
     User, UserEdit, UserInvitation,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Agent, Dashboard, DashboardQueue, Call};
+use super::{Agent, Call, Dashboard, DashboardQueue};
 
 /// A list that can be followed incrementally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

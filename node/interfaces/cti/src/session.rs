@@ -117,8 +117,8 @@ impl Session {
             return Ok(true);
         };
         let agents = self.agents();
-        let is_own_phone =
-            leg.extension.is_some() && agents.iter().any(|agent| agent.id == agent_id && agent.extension == leg.extension);
+        let is_own_phone = leg.extension.is_some()
+            && agents.iter().any(|agent| agent.id == agent_id && agent.extension == leg.extension);
         Ok(is_own_phone || leg.agent == Some(agent_id))
     }
 
@@ -133,13 +133,23 @@ impl Session {
         Ok(outcome)
     }
 
-    pub(crate) async fn start_temporary_assignment(&self, assignment: api::NewTemporaryAssignment) -> Result<(), ApiError> {
-        self.request(ops::queue_add_agent::OPERATION, &[], self.cti.handlers.start_temporary_assignment, assignment).await
+    pub(crate) async fn start_temporary_assignment(
+        &self,
+        assignment: api::NewTemporaryAssignment,
+    ) -> Result<(), ApiError> {
+        self.request(ops::queue_add_agent::OPERATION, &[], self.cti.handlers.start_temporary_assignment, assignment)
+            .await
     }
 
     pub(crate) async fn end_temporary_assignment(&self, queue: String, agent: String) -> Result<(), ApiError> {
         let path_params = [("queue".to_owned(), queue.clone()), ("agent".to_owned(), agent.clone())];
-        self.request(ops::queue_remove_agent::OPERATION, &path_params, self.cti.handlers.end_temporary_assignment, (queue, agent)).await
+        self.request(
+            ops::queue_remove_agent::OPERATION,
+            &path_params,
+            self.cti.handlers.end_temporary_assignment,
+            (queue, agent),
+        )
+        .await
     }
 
     async fn request<I, O>(

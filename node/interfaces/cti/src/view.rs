@@ -139,7 +139,8 @@ impl Call {
         let is_waiting = row.is_waiting() && !is_over;
         let (position, queue_length) = row.queue_entry.as_ref().map_or((0, 0), |queue_entry| {
             let queue = (row.tenant.clone(), queue_entry.queue.clone());
-            let is_earlier = |other: &&CallRow| other.queue_entry.as_ref().is_some_and(|other| other.order < queue_entry.order);
+            let is_earlier =
+                |other: &&CallRow| other.queue_entry.as_ref().is_some_and(|other| other.order < queue_entry.order);
             let by_arrival = || state.waiting_calls(&queue).take_while(is_earlier).count() as u64 + 1;
             let position = is_waiting.then(|| state.queue_position(row)).flatten();
             (position.unwrap_or_else(by_arrival), state.waiting_count(&queue))

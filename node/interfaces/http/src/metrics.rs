@@ -364,10 +364,14 @@ fn write_audio_quality(out: &mut String, snapshot: &MetricsSnapshot<'_>) {
 fn write_rtp_stats(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
     type Count = (&'static str, &'static str, fn(&MosHistogram) -> u64);
     let counts: [Count; 2] = [
-        ("strowger_sound_packets_total", "Inbound RTP packets expected by this node, including lost packets.", |histogram| {
-            histogram.packets
+        (
+            "strowger_sound_packets_total",
+            "Inbound RTP packets expected by this node, including lost packets.",
+            |histogram| histogram.packets,
+        ),
+        ("strowger_sound_packets_lost_total", "Inbound RTP packets lost before reaching this node.", |histogram| {
+            histogram.lost
         }),
-        ("strowger_sound_packets_lost_total", "Inbound RTP packets lost before reaching this node.", |histogram| histogram.lost),
     ];
     for (name, help, value) in counts {
         write_header(out, name, "counter", help);

@@ -68,7 +68,11 @@ fn resolve_id(state: &State, scope: &AccessScope, grouping: StatsGrouping, query
     // Deleted queues and agents keep their statistics, so that list is exhaustive. Other deleted subjects, and those
     // outside the principal's scope, appear only in their records.
     let is_exhaustive = scope.is_unrestricted() && matches!(grouping, StatsGrouping::Queue | StatsGrouping::Agent);
-    let found = if is_exhaustive { NameMatch::resolve(query, candidates()) } else { NameMatch::resolve_exact(query, candidates()) };
+    let found = if is_exhaustive {
+        NameMatch::resolve(query, candidates())
+    } else {
+        NameMatch::resolve_exact(query, candidates())
+    };
     match found {
         NameMatch::Unique(id) => Ok(id.to_owned()),
         NameMatch::Ambiguous(matches) => Err(ambiguous(grouping.as_str(), query, &matches)),

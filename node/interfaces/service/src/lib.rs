@@ -395,7 +395,8 @@ impl NodeContext {
         ];
         let failed = checks.into_iter().filter(|(failed, _)| *failed);
         let mut reason: Vec<String> = failed.map(|(_, reason)| reason.to_owned()).collect();
-        reason.extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
+        reason
+            .extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
         reason
     }
 

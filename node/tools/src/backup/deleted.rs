@@ -101,7 +101,8 @@ impl Deletions {
                     ));
                     return None;
                 }
-                let command = Command::Voicemail { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
+                let command =
+                    Command::Voicemail { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
                 (entry, command)
             }
             _ => return None,

@@ -27,9 +27,9 @@ use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_platform::tombstones::TombstoneKey;
 use strowger_platform::operator_error::printable;
 use strowger_platform::secrets::{SealKey, Vault};
+use strowger_platform::tombstones::TombstoneKey;
 
 use crate::backup::later::{CarryOver, LaterState};
 
@@ -172,14 +172,19 @@ impl<'a> Search<'a> {
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
             for number_erasure in self.erasures_of(&row.tenant, &number) {
                 // The number is still erased if its owner belongs to another erasure or client.
-                let is_unrelated = erasure.map_or(!row.is_visible_to(number_erasure.client.as_ref()), |customer_erasure| customer_erasure.id != number_erasure.id);
+                let is_unrelated = erasure
+                    .map_or(!row.is_visible_to(number_erasure.client.as_ref()), |customer_erasure| {
+                        customer_erasure.id != number_erasure.id
+                    });
                 if is_unrelated {
                     continue;
                 }
                 self.owned.entry(number_erasure.id).or_default().insert(number.clone());
                 match erasure {
                     Some(_) => {}
-                    None if self.later.has_customer(key) => drop(self.conflicts.insert(number_erasure.id, row.profile.id.clone())),
+                    None if self.later.has_customer(key) => {
+                        drop(self.conflicts.insert(number_erasure.id, row.profile.id.clone()))
+                    }
                     // The customer was removed, and then erased by number.
                     None => erasure = Some(number_erasure),
                 }
@@ -198,8 +203,9 @@ impl<'a> Search<'a> {
     /// Derives an erasure's scope from its tombstones. Customers who shared an address at that time may be missing from
     /// the restored rows.
     fn shared_addresses(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
-        let covers =
-            |subject: Subject| self.tombstone(&row.tenant, &subject).is_some_and(|tombstone| erasure.tombstones.contains(&tombstone));
+        let covers = |subject: Subject| {
+            self.tombstone(&row.tenant, &subject).is_some_and(|tombstone| erasure.tombstones.contains(&tombstone))
+        };
         let mut shared = SharedAddresses::new();
         for address in own_addresses(&row.profile) {
             if !covers(Subject::from_address(&address)) {
@@ -306,7 +312,8 @@ impl<'a> Search<'a> {
             for subject in subjects.into_iter().filter(|_| has_capacity) {
                 self.pending += 1;
                 let shared = self.shared.remove(&(row.id, subject.clone())).unwrap_or_default();
-                carry_over.add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.into_request(row) }));
+                carry_over
+                    .add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.into_request(row) }));
             }
             reapplied += usize::from(blocker.is_none());
             carry_over.report.push(match blocker {
@@ -385,8 +392,7 @@ mod tests {
             key.hash_email("new@example.com"),
         ];
         for (index, tombstone) in (2..).zip(tombstones) {
-            let row =
-                json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [tombstone]});
+            let row = json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [tombstone]});
             later.visit_row(
                 Table::Erased,
                 b"",
@@ -402,7 +408,9 @@ mod tests {
         let mut carry_over = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carry_over), 3);
         let erased = carry_over.commands.iter().map(|command| match command {
-            Command::Crm { change: CrmChange::Erase(request), .. } => request.original.as_ref().and(request.customer.clone()),
+            Command::Crm { change: CrmChange::Erase(request), .. } => {
+                request.original.as_ref().and(request.customer.clone())
+            }
             _ => None,
         });
         assert_eq!(Vec::from_iter(erased), [Some("erased".into()), Some("removed".into())]);
@@ -441,7 +449,9 @@ mod tests {
         let mut carry_over = CarryOver::default();
         assert_eq!(search.finish(&vault, &mut carry_over), 2);
         let scopes = carry_over.commands.into_iter().map(|command| match command {
-            Command::Crm { change: CrmChange::Erase(request), .. } => (request.shared, request.is_unlinked, request.client),
+            Command::Crm { change: CrmChange::Erase(request), .. } => {
+                (request.shared, request.is_unlinked, request.client)
+            }
             other => panic!("{other:?}"),
         });
         let partial = SharedAddresses::from([(address, [acme].into())]);

@@ -187,8 +187,10 @@ impl LaterState {
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
                                 closed += 1;
                                 let reason = "contacted after the restored time".to_owned();
-                                carry_over
-                                    .add_change(&task.tenant, CrmChange::Task(TaskChange::Drop { task: task.id, reason }));
+                                carry_over.add_change(
+                                    &task.tenant,
+                                    CrmChange::Task(TaskChange::Drop { task: task.id, reason }),
+                                );
                             }
                         }
                     }

@@ -137,7 +137,8 @@ impl Manifest {
             let what = format!("backup format {} is newer than {FORMAT}", probe.manifest.format);
             return Err(too_new(&path, what));
         }
-        let manifest_file: ManifestFile = serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
+        let manifest_file: ManifestFile =
+            serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
         let manifest = manifest_file.manifest;
         if checksum(&manifest) != manifest_file.blake3 {
             return Err(damaged(&path, "checksum mismatch"));

@@ -19,13 +19,13 @@ mod export;
 mod later;
 pub mod limits;
 mod manifest;
-mod voicemail;
 pub mod migrate;
 mod restore;
-mod rotation;
 mod restored_audio;
+mod rotation;
 mod stopped;
 mod take;
+mod voicemail;
 
 pub use self::manifest::{FORMAT, FileHash, Manifest};
 pub(crate) use self::restore::list_dir;

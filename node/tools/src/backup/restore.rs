@@ -24,8 +24,8 @@ use strowger_state::operations::restore_commands;
 
 use super::later::LaterState;
 use super::manifest::Manifest;
-use super::voicemail::{self, SampleCounts};
 use super::restored_audio::RestoredAudio;
+use super::voicemail::{self, SampleCounts};
 use super::{attachments, continuous, erased, export};
 
 /// The options of `strowgerd restore`.
@@ -168,7 +168,8 @@ fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), Oper
     let mut audio = RestoredAudio::new(NodeId(config.id), restored.samples);
     let carry_over = restored.later.carry_over((&restored.rows, &manifest.taken_at), &vault, old_key.as_ref());
     let carry_over = carry_over.map_err(|error| failed(&error))?;
-    let initial_commands: Vec<Vec<u8>> = restore_commands(wall()).iter().chain(&carry_over.commands).map(encode_command).collect();
+    let initial_commands: Vec<Vec<u8>> =
+        restore_commands(wall()).iter().chain(&carry_over.commands).map(encode_command).collect();
     let (mut decrypted, mut lost) = (0_u64, 0_u64);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
@@ -355,7 +356,9 @@ fn check_state(manifest: &Manifest, rows: &dyn strowger_model::ports::RowsRead) 
     let (hash, index) = (hex::encode(state.meta.hash), state.meta.index);
     if hash != manifest.state_hash || index > manifest.position.index {
         let (expected, expected_index) = (&manifest.state_hash, manifest.position.index);
-        return Err(format!("state hash {hash} at entry {index} does not match the backup's {expected} at {expected_index}"));
+        return Err(format!(
+            "state hash {hash} at entry {index} does not match the backup's {expected} at {expected_index}"
+        ));
     }
     match state.check_invariants().first() {
         Some(violation) => Err(format!("the state is inconsistent: {violation}")),

@@ -70,7 +70,10 @@ impl RestoredAudio {
             );
         }
         if self.missing_messages > 0 {
-            eprintln!("the audio of {} voicemail messages is missing: see `strowger voicemail list`", self.missing_messages);
+            eprintln!(
+                "the audio of {} voicemail messages is missing: see `strowger voicemail list`",
+                self.missing_messages
+            );
         }
     }
 }
@@ -118,7 +121,8 @@ mod tests {
             let row: RecordingRow = serde_json::from_value(row).expect("a recording");
             let restored = audio.rewrite_recording(&vault, None, encode_row(&row));
             let restored = decode_row::<RecordingRow>(&restored).expect("a recording");
-            let (replicas, samples) = if has_audio { (BTreeSet::from([NodeId(3)]), 400) } else { (BTreeSet::new(), 500) };
+            let (replicas, samples) =
+                if has_audio { (BTreeSet::from([NodeId(3)]), 400) } else { (BTreeSet::new(), 500) };
             assert_eq!((restored.replicas, restored.samples), (replicas, samples), "{id}");
         }
         assert_eq!((audio.missing_recordings, audio.missing_messages), (0, 1));

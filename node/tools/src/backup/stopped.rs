@@ -66,8 +66,12 @@ pub(crate) fn write(
         "the node is stopped: this backup has its data as of {}; other nodes may have newer data",
         exported.meta.now
     );
-    let omitted =
-        OmittedFiles { attachments, recordings: audio.recordings.len() as u64, incomplete, skipped_no_space: files.skipped_no_space };
+    let omitted = OmittedFiles {
+        attachments,
+        recordings: audio.recordings.len() as u64,
+        incomplete,
+        skipped_no_space: files.skipped_no_space,
+    };
     let manifest = exported.manifest(&identity.cluster.to_string(), &identity.name, identity.node);
     Ok((Manifest { files: files.completed, ..manifest }, omitted))
 }
@@ -91,7 +95,11 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
 }
 
 /// Returns how many are missing or corrupt.
-fn copy_attachments(data: &Path, attachment_files: &[AttachmentFile], files: &mut BackupFiles<'_>) -> Result<u64, String> {
+fn copy_attachments(
+    data: &Path,
+    attachment_files: &[AttachmentFile],
+    files: &mut BackupFiles<'_>,
+) -> Result<u64, String> {
     if !attachment_files.is_empty() {
         files.begin(attachments::PACK.to_owned()).map_err(|error| error.to_string())?;
     }

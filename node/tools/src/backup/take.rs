@@ -226,7 +226,10 @@ impl OmittedFiles {
             );
         }
         if self.skipped_no_space > 0 {
-            eprintln!("the audio of {} voicemail messages is not included: not enough disk space", self.skipped_no_space);
+            eprintln!(
+                "the audio of {} voicemail messages is not included: not enough disk space",
+                self.skipped_no_space
+            );
         }
     }
 }
@@ -243,7 +246,10 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
 fn unreachable(config: &NodeConfig, reason: impl std::fmt::Display) -> OperatorError {
     let what = format!("the node is unreachable: {reason}");
     let error = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
-    OperatorError { exit: strowger_platform::operator_error::Exit::Unreachable, ..error.at(config.file.display().to_string()) }
+    OperatorError {
+        exit: strowger_platform::operator_error::Exit::Unreachable,
+        ..error.at(config.file.display().to_string())
+    }
 }
 
 /// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
@@ -388,9 +394,7 @@ impl<'f> BackupFiles<'f> {
         match &mut self.target {
             WriteTarget::File(file) => file.write(bytes).map_err(|error| error.to_string()),
             WriteTarget::Skipped => Ok(()),
-            WriteTarget::Idle | WriteTarget::Message(_) => {
-                Err("unexpected file data in the backup stream".to_owned())
-            }
+            WriteTarget::Idle | WriteTarget::Message(_) => Err("unexpected file data in the backup stream".to_owned()),
         }
     }
 }
@@ -432,10 +436,7 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
 }
 
 /// Reads a complete backup stream and writes its files to `dir`.
-async fn write_frames(
-    stream: &mut (impl AsyncRead + Unpin),
-    dir: &Path,
-) -> Result<(Manifest, OmittedFiles), String> {
+async fn write_frames(stream: &mut (impl AsyncRead + Unpin), dir: &Path) -> Result<(Manifest, OmittedFiles), String> {
     let to_message = |error: std::io::Error| error.to_string();
     let mut hasher = blake3::Hasher::new();
     let (kind, content, _) = read_frame(stream, &mut hasher).await?;
@@ -472,7 +473,9 @@ async fn write_frames(
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
                 files.target = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
-            BackupFrameKind::Attachments => files.begin(crate::backup::attachments::PACK.to_owned()).map_err(to_message)?,
+            BackupFrameKind::Attachments => {
+                files.begin(crate::backup::attachments::PACK.to_owned()).map_err(to_message)?
+            }
             BackupFrameKind::Chunk => files.add(&content)?,
             BackupFrameKind::End => {
                 let trailer: BackupTrailer = parse(&content)?;

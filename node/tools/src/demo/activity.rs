@@ -12,7 +12,7 @@ use strowger_model::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
 use strowger_model::ids::AgentId;
 use strowger_model::ivr::flow::IvrSession;
 use strowger_model::site::{Script, Site};
-use strowger_model::statistics::counters::{StatsEvent, STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, StatsEvent, Subject};
 use strowger_model::time::TimeMs;
 
 use super::history::{Shift, WRAP_MS};

@@ -236,7 +236,13 @@ impl Company {
     }
 
     /// Adds a purchase made `days` ago, with repairs for some appliances.
-    fn add_purchase(&mut self, customer: &str, product: &'static Product, (today, days): (Date, i64), rng: &mut SmallRng) {
+    fn add_purchase(
+        &mut self,
+        customer: &str,
+        product: &'static Product,
+        (today, days): (Date, i64),
+        rng: &mut SmallRng,
+    ) {
         let id = format!("P{}", 1_001 + self.purchases.len());
         let price = product.price * rng.random_range(90..=100_u32) / 100;
         let dealer = format!("D{}", 1 + self.purchases.len() % 3);

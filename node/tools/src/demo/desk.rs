@@ -101,7 +101,8 @@ impl DemoDesk {
 
     /// Dials the agent's next campaign task. The PBX refuses this while callers are queued.
     pub(super) async fn call_next(&self, agent: &str) {
-        let next = Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(IDLE_CAMPAIGN.to_owned()) };
+        let next =
+            Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(IDLE_CAMPAIGN.to_owned()) };
         self.send_action(next).await;
     }
 
@@ -112,7 +113,9 @@ impl DemoDesk {
         let customer = screen_pop.and_then(|screen_pop| screen_pop.customer.as_ref());
         let wrap_up = match (&desk.tasks.task, screen_pop, customer) {
             (Some(task), ..) => campaign_wrap_up(task, roll),
-            (None, Some(screen_pop), Some(customer)) => self.inbound_wrap_up(&customer.id, screen_pop.cases.first(), is_full, roll),
+            (None, Some(screen_pop), Some(customer)) => {
+                self.inbound_wrap_up(&customer.id, screen_pop.cases.first(), is_full, roll)
+            }
             (None, ..) => WrapUp::new("question"),
         };
         let may_offer = call.offer.is_none() && desk.available_commands.iter().any(|command| command == "offer");

@@ -158,8 +158,11 @@ fn opening_time_and_volume(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
 }
 
 fn shifts(opens: u64) -> Vec<Shift> {
-    let quarter_hours = |first: u64, count: u64| opens + first * STATS_INTERVAL_MS..opens + (first + count) * STATS_INTERVAL_MS;
-    SHIFTS.map(|(agent, start, lunch)| Shift { agent, work: quarter_hours(start, 32), lunch: quarter_hours(lunch, 2) }).into()
+    let quarter_hours =
+        |first: u64, count: u64| opens + first * STATS_INTERVAL_MS..opens + (first + count) * STATS_INTERVAL_MS;
+    SHIFTS
+        .map(|(agent, start, lunch)| Shift { agent, work: quarter_hours(start, 32), lunch: quarter_hours(lunch, 2) })
+        .into()
 }
 
 /// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
@@ -219,7 +222,9 @@ fn staffing(shifts: &[Shift], calls: &[SyntheticCall]) -> Vec<(AgentId, TimeMs, 
     for shift in shifts {
         let agent = AgentId::from(shift.agent);
         let agent_calls = activity::calls_of(shift, calls);
-        for from in (shift.work.start / STATS_INTERVAL_MS..shift.work.end / STATS_INTERVAL_MS).map(|index| index * STATS_INTERVAL_MS) {
+        for from in (shift.work.start / STATS_INTERVAL_MS..shift.work.end / STATS_INTERVAL_MS)
+            .map(|index| index * STATS_INTERVAL_MS)
+        {
             let overlaps = agent_calls.iter().map(|call| {
                 (call.ended_at().0 + WRAP_MS).min(from + STATS_INTERVAL_MS).saturating_sub(call.left_at().0.max(from))
             });

@@ -68,8 +68,8 @@ impl DemoClient {
         body: &impl serde::Serialize,
         timeout: Duration,
     ) -> Result<T, DemoClientError> {
-        let body =
-            serde_json::to_vec(body).map_err(|error| DemoClientError::UnexpectedResponse(self.address, error.to_string()))?;
+        let body = serde_json::to_vec(body)
+            .map_err(|error| DemoClientError::UnexpectedResponse(self.address, error.to_string()))?;
         let response = self.request(method, path, body, timeout).await?;
         self.decode(response)
     }

@@ -97,7 +97,8 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     send_messages(api).await;
     loop {
         sleep(POLL_INTERVAL).await;
-        let callers: Vec<AbandonedCaller> = api.get(ops::abandoned_caller_list::OPERATION.path).await.unwrap_or_default();
+        let callers: Vec<AbandonedCaller> =
+            api.get(ops::abandoned_caller_list::OPERATION.path).await.unwrap_or_default();
         if let Some(caller) = callers.iter().find(|caller| caller.from == pstn::BUSY_CALLER) {
             let command = json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
             api.post::<Value>(ops::command::OPERATION.path, &command).await?;

@@ -108,5 +108,8 @@ fn score(rng: &mut StdRng, reviewer_number: u8) -> (String, ReviewAction) {
         ("accuracy", u8::from(rng.random_bool(0.98))),
     ];
     let answers = answers.map(|(name, answer)| (name.to_owned(), Some(answer))).into();
-    (reviewer(reviewer_number), ReviewAction::Score { answers, feedback: "Synthetic demo score.".to_owned(), revises: false })
+    (
+        reviewer(reviewer_number),
+        ReviewAction::Score { answers, feedback: "Synthetic demo score.".to_owned(), revises: false },
+    )
 }

@@ -95,7 +95,10 @@ impl DemoSite {
     pub(super) fn is_applied(&self, dir: &DemoDir) -> bool {
         let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|stored| stored == bytes);
         same(dir.site_file(), self.text.as_bytes())
-            && self.attachments.iter().all(|(name, bytes)| attachment_path(dir, name).is_none_or(|path| same(path, bytes)))
+            && self
+                .attachments
+                .iter()
+                .all(|(name, bytes)| attachment_path(dir, name).is_none_or(|path| same(path, bytes)))
     }
 
     /// Applies the site, and stores it and the passwords in the demo directory.
@@ -260,8 +263,7 @@ mod tests {
         let dir = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         let is_stored = |name| attachment_path(&dir, name).is_some();
         assert!(is_stored("hello.wav") && is_stored("sounds/hello.wav"));
-        for name in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""]
-        {
+        for name in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""] {
             assert!(!is_stored(name), "{name}");
         }
     }

@@ -14,13 +14,13 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::desk::DemoDesk;
 use super::company::Company;
+use super::desk::DemoDesk;
 use super::http::DemoClient;
 use super::line::{Line, LineSpec, Outcome};
 use super::output;
-use super::site::DemoSite;
 use super::pstn::SimulatedPstn;
+use super::site::DemoSite;
 
 /// Extensions that the simulated phones use, if the site has them.
 const SIMULATED_EXTENSIONS: Range<u16> = 1011..1021;
@@ -137,8 +137,11 @@ fn assign_roles(site: &DemoSite, phones: &BTreeMap<String, String>, customers_ca
         .collect();
     let (numbers, max_callers) =
         if customers_call { (Vec::new(), COLLEAGUES_MAX) } else { (site.queue_numbers(), usize::MAX) };
-    let callers: Vec<String> =
-        simulated.into_iter().filter(|extension| !agent_by_extension.contains_key(extension)).take(max_callers).collect();
+    let callers: Vec<String> = simulated
+        .into_iter()
+        .filter(|extension| !agent_by_extension.contains_key(extension))
+        .take(max_callers)
+        .collect();
     let caller_roles = callers.iter().map(|extension| {
         let others = callers.iter().filter(|other| *other != extension);
         let role = Role::Caller(numbers.clone(), others.cloned().collect());

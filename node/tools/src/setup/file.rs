@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use strowger_platform::config::NodeConfig;
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::networks;
+use strowger_platform::operator_error::{OperatorError, code};
 
 use super::SetupOptions;
 
@@ -256,10 +256,7 @@ mod tests {
     #[test]
     fn documented_node_file_matches_template() {
         let page = include_str!("../../../../docs/reference/node-file.md");
-        assert!(
-            page.contains(TEMPLATE),
-            "docs/reference/node-file.md differs from node/tools/src/setup/node.toml"
-        );
+        assert!(page.contains(TEMPLATE), "docs/reference/node-file.md differs from node/tools/src/setup/node.toml");
     }
 
     #[test]

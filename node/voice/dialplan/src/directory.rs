@@ -96,7 +96,9 @@ impl Directory {
             .and_then(|number| {
                 routable_dial_string(site, None, &digits, number).or_else(|| {
                     let mut tried = BTreeSet::new();
-                    route_extensions.find_map(|extension| tried.insert(extension).then(|| routable_dial_string(site, Some(extension), &digits, number))?)
+                    route_extensions.find_map(|extension| {
+                        tried.insert(extension).then(|| routable_dial_string(site, Some(extension), &digits, number))?
+                    })
                 })
             })
             .unwrap_or(digits)
@@ -251,7 +253,8 @@ fn routable_dial_string(site: &Site, extension: Option<&Extension>, digits: &str
     let routes = || site.routes.iter().filter(|route| route.permits(extension));
     let formats = numbering::dial_formats(&site.numbering, number);
     let matching = formats.into_iter().find(|format| {
-        outbound_route_for(site, extension, format).is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
+        outbound_route_for(site, extension, format)
+            .is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
     });
     matching
         .or_else(|| routes().filter(|route| !route.is_plain()).find_map(|route| site.dial_string_via(route, number)))

@@ -17,10 +17,10 @@ use std::sync::{Arc, LazyLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use load::{GAP, PhoneStream, LossStats, Phones, cpu_time, setting};
+use load::{GAP, LossStats, PhoneStream, Phones, cpu_time, setting};
 use rtpengine::Rtpengine;
 use strowger_kit::audio::codec::PhoneCodec;
-use strowger_kit::audio::source::{self, PACKET_SAMPLES, RATE, AudioSource};
+use strowger_kit::audio::source::{self, AudioSource, PACKET_SAMPLES, RATE};
 use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, MediaWorkload, PlayToken,
     Recorder, RecordingKey, Repeat,
@@ -277,7 +277,8 @@ fn open_legs(
 fn measure_rtpengine(payloads: &Payloads, calls: u64, duration: Duration) -> (f64, LossStats) {
     let mut engine = Rtpengine::start();
     let phones = Phones::new();
-    let line = |to| PhoneStream { to, codec: Codec::Pcmu, payloads: Arc::clone(&payloads[&Codec::Pcmu]), first_dtmf: None };
+    let line =
+        |to| PhoneStream { to, codec: Codec::Pcmu, payloads: Arc::clone(&payloads[&Codec::Pcmu]), first_dtmf: None };
     let ports = (0..calls).flat_map(|call| engine.call(call, phones.address()));
     let lines: Vec<PhoneStream> = ports.map(line).collect();
     measure(phones, &lines, calls, duration, || engine.cpu_time())

@@ -179,7 +179,8 @@ mod tests {
             }
             clock += 160;
         }
-        let expected: Vec<_> = [digit_of('1', 40), digit_of('1', 100), digit_of('#', 8_000)].into_iter().flatten().collect();
+        let expected: Vec<_> =
+            [digit_of('1', 40), digit_of('1', 100), digit_of('#', 8_000)].into_iter().flatten().collect();
         assert_eq!((received, ends), (expected, 9));
         assert!(!sender.is_busy());
         let digit = Digit::from_event(1).expect("valid digit");

@@ -250,8 +250,12 @@ impl Engine {
     /// Like [`Engine::configure`], with optional SRTP keys. Streams continue while their key is unchanged. A new local
     /// key, or a move from another node, starts a new outbound stream.
     pub fn configure_with_srtp(&self, leg: LegKey, media: LegMedia, keys: Option<SrtpKeys>) -> Result<(), MediaError> {
-        let types =
-            [Some(media.payload_type), Some(media.local_payload_type), media.dtmf_payload_type, media.local_dtmf_payload_type];
+        let types = [
+            Some(media.payload_type),
+            Some(media.local_payload_type),
+            media.dtmf_payload_type,
+            media.local_dtmf_payload_type,
+        ];
         if let Some(invalid) = types.into_iter().flatten().find(|payload_type| *payload_type > 127) {
             return Err(MediaError::PayloadType(invalid));
         }

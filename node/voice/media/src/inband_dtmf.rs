@@ -200,8 +200,10 @@ impl InbandDtmfDetector {
         let (rows, columns) = powers.split_at(4);
         let (row, low) = strongest(rows)?;
         let (column, high) = strongest(columns)?;
-        let is_digit =
-            low.min(high) >= POWER_MIN && high <= low * TWIST && low <= high * TWIST && low + high >= total * POWER_RATIO_MIN;
+        let is_digit = low.min(high) >= POWER_MIN
+            && high <= low * TWIST
+            && low <= high * TWIST
+            && low + high >= total * POWER_RATIO_MIN;
         let key = KEYPAD.get(row * 4 + column).filter(|_| is_digit)?;
         Digit::from_char(*key)
     }

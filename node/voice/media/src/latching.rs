@@ -197,7 +197,9 @@ impl RtpLatch {
     /// packets come from 127.0.0.1, with the SDP's port.
     fn is_unbound_local_socket(&self, source: SocketAddr) -> bool {
         let port = self.sdp_address.map(|address| address.port());
-        source.ip() == IpAddr::V4(Ipv4Addr::LOCALHOST) && port == Some(source.port()) && self.hosts().any(is_local_address)
+        source.ip() == IpAddr::V4(Ipv4Addr::LOCALHOST)
+            && port == Some(source.port())
+            && self.hosts().any(is_local_address)
     }
 
     fn hosts(&self) -> impl Iterator<Item = IpAddr> {
@@ -348,7 +350,10 @@ mod tests {
         for sdp_address in [addr(1, 1), addr(9, 1)] {
             let mut latch = new_latch(sdp_address, AllowedHosts::UnverifiedSdp);
             check(&mut latch, addr(1, 1), LATCH);
-            latch.apply_sdp(&LegMedia { signalling: Some(addr(2, 0).ip()), ..media(sdp_address, AllowedHosts::UnverifiedSdp) });
+            latch.apply_sdp(&LegMedia {
+                signalling: Some(addr(2, 0).ip()),
+                ..media(sdp_address, AllowedHosts::UnverifiedSdp)
+            });
             let threshold = limits::NAT_REBIND_PACKETS;
             assert_eq!(check(&mut latch, addr(1, 1), 1), LatchVerdict::Accept);
             assert_eq!(check(&mut latch, addr(66, 1), threshold), LatchVerdict::Foreign);

@@ -3,19 +3,19 @@
 //! The leg makes the decisions; the worker does the I/O. Nothing here blocks, or allocates for an in-order packet.
 
 mod amd;
-mod webrtc;
 mod credit;
 mod delivery;
-mod dtmf_fallback;
-mod fax;
-mod offload;
-mod keepalive;
 mod digits;
-mod modem;
+mod dtmf_fallback;
 mod dtx;
+mod fax;
+mod keepalive;
+mod modem;
+mod offload;
 mod report;
 mod ringback;
 mod srtp;
+mod webrtc;
 
 use std::net::SocketAddr;
 use std::os::unix::net::UnixDatagram;
@@ -26,10 +26,10 @@ use std::time::{Duration, Instant};
 use strowger_types::srtp::Rollover;
 
 use self::credit::SendCredit;
-use self::offload::KernelOffload;
-pub(crate) use self::offload::OffloadPacket;
 use self::digits::{EventStart, FeatureCodeGuard, InbandDtmf};
 use self::dtx::{DtxTracker, PacketContent};
+use self::offload::KernelOffload;
+pub(crate) use self::offload::OffloadPacket;
 use crate::clock::{self, RtpClock};
 use crate::codec::{self, Decoder, Encoder};
 use crate::continuity::Continuity;
@@ -688,7 +688,13 @@ impl Leg {
     }
 
     /// Periodic housekeeping: DTMF and RTP timeouts, statistics, RTCP reports and unused buffers.
-    pub(crate) fn housekeep(&mut self, now: Instant, settings: &LegSettings, clock: &NtpClock, sink: &mut LegEventSink) {
+    pub(crate) fn housekeep(
+        &mut self,
+        now: Instant,
+        settings: &LegSettings,
+        clock: &NtpClock,
+        sink: &mut LegEventSink,
+    ) {
         self.maintain_buffers(now);
         self.credit.refill(now);
         self.tick_dtls(now);

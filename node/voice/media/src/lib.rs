@@ -48,6 +48,8 @@ mod concealment;
 mod continuity;
 mod decode;
 mod dtmf;
+#[cfg(test)]
+mod dtmf_loss_tests;
 mod ebpf;
 pub mod engine;
 pub mod error;
@@ -62,8 +64,6 @@ mod latching;
 mod leg;
 pub mod limits;
 mod load;
-#[cfg(test)]
-mod dtmf_loss_tests;
 mod mix;
 mod noise;
 pub mod ogg_opus;
@@ -103,7 +103,7 @@ pub use event::{Event, EventReceiver, LegStats, MediaTotals, TimedOut};
 pub use g711::Law;
 pub use load::MediaWorkload;
 pub use ogg_opus::{OpusReader, OpusWriter};
-pub use recorder::{ChunkReceiver, CHUNK_BYTES, Recorder, RecordingChunk, RecordingKey};
+pub use recorder::{CHUNK_BYTES, ChunkReceiver, Recorder, RecordingChunk, RecordingKey};
 pub use simulated::SimulatedEngine;
 pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;

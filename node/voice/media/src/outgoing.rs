@@ -115,7 +115,8 @@ impl OutgoingStream {
     /// Assigns the position of the next generated frame.
     pub(crate) fn next_frame(&mut self, samples: u32, due: Instant) -> RtpPosition {
         let first = !matches!(self.feed, Feed::Local);
-        let timestamp = if first { self.new_feed_timestamp(due) } else { self.timestamp.wrapping_add(self.frame_samples) };
+        let timestamp =
+            if first { self.new_feed_timestamp(due) } else { self.timestamp.wrapping_add(self.frame_samples) };
         self.feed = Feed::Local;
         self.frame_samples = samples;
         self.timestamp = timestamp;

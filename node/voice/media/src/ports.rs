@@ -278,10 +278,7 @@ mod tests {
         let b = pool.allocate(LOCAL, PortPriority::Normal).expect("second");
         let ports = BTreeSet::from([a.port(), b.port()]);
         assert_eq!(ports, BTreeSet::from([20_002, 20_004]));
-        assert!(matches!(
-            pool.allocate(LOCAL, PortPriority::Normal),
-            Err(OpenError::PortsExhausted { pairs: 2, .. })
-        ));
+        assert!(matches!(pool.allocate(LOCAL, PortPriority::Normal), Err(OpenError::PortsExhausted { pairs: 2, .. })));
         assert!(PortPool::new(&(20_001..=20_002), 100).is_none());
         assert!(PortPool::new(&(65_535..=65_535), 100).is_none());
         assert_eq!(PortPool::new(&(20_000..=20_001), 100).map(|p| p.pairs()), Some(1));
@@ -370,8 +367,7 @@ mod tests {
         let new = pool.allocate(LOCAL, PortPriority::Normal).expect("free");
         assert_eq!(new.port(), 30_002);
         let taken_over = pool.allocate_port(LOCAL, 30_004).expect("reserved port");
-        let last: Vec<PortLease> =
-            (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Normal).expect("free")).collect();
+        let last: Vec<PortLease> = (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Normal).expect("free")).collect();
         let ports: BTreeSet<u16> = last.iter().map(PortLease::port).collect();
         assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "only reserved ports remain");
         drop((new, taken_over, last));

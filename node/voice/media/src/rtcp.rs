@@ -85,9 +85,9 @@ impl RemoteReports {
             };
             let is_valid = match kind {
                 SENDER_REPORT => self.read_sender_report(body, flags & 0x1f, local_ssrc, clock, now),
-                RECEIVER_REPORT => {
-                    body.get(4..).is_some_and(|blocks| self.read_report_blocks(blocks, flags & 0x1f, local_ssrc, clock, now))
-                }
+                RECEIVER_REPORT => body
+                    .get(4..)
+                    .is_some_and(|blocks| self.read_report_blocks(blocks, flags & 0x1f, local_ssrc, clock, now)),
                 _ => true,
             };
             if !is_valid {

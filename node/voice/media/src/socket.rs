@@ -291,7 +291,8 @@ fn new_mmsghdr<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) ->
 
 /// The kernel's arrival timestamp as Unix time, if present.
 fn arrival(control: &ControlMessage) -> Option<Duration> {
-    let is_timestamp = control.header.cmsg_level == libc::SOL_SOCKET && control.header.cmsg_type == libc::SCM_TIMESTAMPNS;
+    let is_timestamp =
+        control.header.cmsg_level == libc::SOL_SOCKET && control.header.cmsg_type == libc::SCM_TIMESTAMPNS;
     let seconds = u64::try_from(control.timestamp.tv_sec).ok()?;
     let nanoseconds = u32::try_from(control.timestamp.tv_nsec).ok()?;
     is_timestamp.then(|| Duration::new(seconds, nanoseconds))
@@ -420,8 +421,9 @@ impl Poller {
         let ms = timeout.as_micros().div_ceil(1_000).min(60_000);
         let capacity = self.ready.len() as libc::c_int;
         // SAFETY: `ready` holds `capacity` events and is not borrowed elsewhere.
-        let count =
-            unsafe { libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), capacity, ms as libc::c_int) };
+        let count = unsafe {
+            libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), capacity, ms as libc::c_int)
+        };
         // An interrupted wait is a round without work.
         usize::try_from(count).unwrap_or(0)
     }

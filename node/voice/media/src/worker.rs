@@ -378,7 +378,9 @@ impl Worker {
             limits::IDLE_MAX
         } else {
             let first = self.reordering.first();
-            first.map_or(self.next_housekeeping, |(at, _)| self.next_housekeeping.min(*at)).saturating_duration_since(now)
+            first
+                .map_or(self.next_housekeeping, |(at, _)| self.next_housekeeping.min(*at))
+                .saturating_duration_since(now)
         };
         self.schedule.until_next_tick(now).map_or(timeout, |tick| tick.min(timeout))
     }

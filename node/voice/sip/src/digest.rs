@@ -308,8 +308,7 @@ impl Verifier {
         let (signed, mac) = auth.nonce.rsplit_once('-')?;
         let is_authentic = self.mac(signed, &auth.realm, source).ct_matches(mac);
         let (issued, salt) = signed.split_once('-')?;
-        let id =
-            NonceId { issued_s: u64::from_str_radix(issued, 16).ok()?, salt: u32::from_str_radix(salt, 16).ok()? };
+        let id = NonceId { issued_s: u64::from_str_radix(issued, 16).ok()?, salt: u32::from_str_radix(salt, 16).ok()? };
         is_authentic.then_some(id)
     }
 

@@ -19,7 +19,8 @@ use std::time::SystemTime;
 const OVERHEAD: usize = 512;
 
 /// Headers that carry credentials.
-const AUTH_HEADERS: [&str; 4] = ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
+const AUTH_HEADERS: [&str; 4] =
+    ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
 /// SDP lines that carry keys or passwords.
 const SECRET_SDP_PREFIXES: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 

@@ -240,8 +240,9 @@ impl Registrant {
         let contact_uri = &self.account.contact;
         let contacts = response.headers.list(&HeaderName::Contact);
         let contacts: Vec<NameAddr> = contacts.into_iter().filter_map(NameAddr::parse).collect();
-        let expiry =
-            |addr: &NameAddr| addr.param("expires").or(addr.uri.param("expires"))??.trim_matches('"').parse::<u32>().ok();
+        let expiry = |addr: &NameAddr| {
+            addr.param("expires").or(addr.uri.param("expires"))??.trim_matches('"').parse::<u32>().ok()
+        };
         let same_user = || contacts.iter().filter(|addr| addr.uri.user == contact_uri.user);
         let header = response.headers.expires();
         let granted = match same_user().find(|addr| addr.uri.socket_address() == contact_uri.socket_address()) {

@@ -158,7 +158,11 @@ pub fn with_flow_timer(response: Response) -> Response {
         .with_header(HeaderName::FlowTimer, limits::FLOW_TIMER_S.to_string())
 }
 
-fn parse_binding(contact: &str, expires_header: Option<u32>, bounds: ExpiryBounds) -> Result<ContactBinding, RegisterError> {
+fn parse_binding(
+    contact: &str,
+    expires_header: Option<u32>,
+    bounds: ExpiryBounds,
+) -> Result<ContactBinding, RegisterError> {
     let address = NameAddr::parse(contact).ok_or(RegisterError::Contact)?;
     let expires_param = address.param("expires").flatten().and_then(|text| text.trim_matches('"').parse().ok());
     let expires_s = bounds.grant(expires_param.or(expires_header))?;

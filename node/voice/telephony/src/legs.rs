@@ -12,7 +12,6 @@ mod continued_invite;
 mod declined;
 pub(super) mod dtmf;
 mod early_media;
-mod teardown;
 mod events;
 mod fast_resume;
 mod fax;
@@ -36,6 +35,7 @@ pub(super) mod rtp_sequence;
 mod screen_pop;
 pub(super) mod srtp;
 mod tcp_fallback;
+mod teardown;
 mod tts;
 
 use std::collections::HashMap;
@@ -447,7 +447,8 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
         }
         other => other,
     };
-    let may_change_media = matches!(event, LegEvent::Answered(_) | LegEvent::Reinvited { .. } | LegEvent::SessionUpdated { .. });
+    let may_change_media =
+        matches!(event, LegEvent::Answered(_) | LegEvent::Reinvited { .. } | LegEvent::SessionUpdated { .. });
     let media = if may_change_media { entry.media_kind_update() } else { None };
     // Buffered events go first.
     entry.backlog.extend(media.map(LegEvent::Media));
@@ -698,7 +699,8 @@ impl Legs for NodeLegs {
         if late_notice::play_before_hangup(&self.shared, leg, cause) {
             return self.force_end_after_timeout(leg);
         }
-        let leg_state = self.shared.legs.with_entry(leg, |entry| (entry.sip.clone(), entry.incoming && !entry.answered));
+        let leg_state =
+            self.shared.legs.with_entry(leg, |entry| (entry.sip.clone(), entry.incoming && !entry.answered));
         match leg_state {
             Some((Some(sip), true)) => {
                 let status = Some(cause.status).filter(|status| (300..700).contains(status));

@@ -273,18 +273,11 @@ impl Telephony {
         let catalog = Catalog::new(&deps.cluster, &deps.vault).with_archive(deps.archive.clone());
         let recordings = Recordings::new(Arc::clone(&deps.disk), deps.witness);
         let (alarms, wakes) = (&deps.alarms, &deps.wakes);
-        let recorder = writer::start(
-            &engine,
-            recordings.clone(),
-            catalog.clone(),
-            deps.state.clone(),
-            alarms,
-            wakes.deletions(),
-        )?;
+        let recorder =
+            writer::start(&engine, recordings.clone(), catalog.clone(), deps.state.clone(), alarms, wakes.deletions())?;
         replication::start(catalog.clone(), recordings.clone(), deps.state.clone(), alarms, wakes.replicas());
         let (released, released_rx) = mpsc::channel(limits::PENDING_RELEASES_MAX);
-        let lookups =
-            Lookups::new(deps.cluster.clone(), deps.state.clone(), Arc::clone(&deps.vault), alarms.clone());
+        let lookups = Lookups::new(deps.cluster.clone(), deps.state.clone(), Arc::clone(&deps.vault), alarms.clone());
         let (dns_cache, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
         let address_hook =
             Arc::new(AddressHook::new(deps.routing.hook.clone(), deps.node, deps.disk.dir(), alarms.clone()));

@@ -6,9 +6,9 @@ use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_tests::api::{ApiResponse, Api};
-use strowger_tests::poll::eventually;
+use strowger_tests::api::{Api, ApiResponse};
 use strowger_tests::binaries::repository;
+use strowger_tests::poll::eventually;
 
 pub const OUTCOME: &str = "resolved";
 const NOTE: &str = "The parcel was due on Monday. Sent the tracking link.";

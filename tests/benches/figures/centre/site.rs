@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use strowger_tests::api::Api;
-use strowger_tests::cluster::Cluster;
 use strowger_tests::call_load::{CallLoad, Options, Pair, SIP};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::network::Network;
 use strowger_tests::phone::Login;
 use strowger_tests::poll::eventually;
-use strowger_tests::deb_package::DebPackage;
 use tempfile::TempDir;
 
 use super::desktop::{Desktops, OUTCOME};

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::bench::{setting, withhold};
+use strowger_tests::binaries::{fixture, run};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::network::Network;
 use strowger_tests::poll::eventually;
-use strowger_tests::binaries::{fixture, run};
-use strowger_tests::deb_package::DebPackage;
 use strowger_tests::usage;
 
 use crate::workload::includes;
@@ -135,7 +135,8 @@ impl Server {
         if let Self::Strowger(cluster) = self
             && has_counters()
         {
-            let sum = |counter: &dyn Fn(u64) -> Option<f64>| (1..=3).map(counter).sum::<Option<f64>>().unwrap_or(f64::NAN);
+            let sum =
+                |counter: &dyn Fn(u64) -> Option<f64>| (1..=3).map(counter).sum::<Option<f64>>().unwrap_or(f64::NAN);
             reading.switches = Some(processes.iter().flat_map(usage::context_switches).collect());
             reading.syncs = sum(&|node| cluster.api(node).metric("strowger_raft_syncs_total", &[]));
             reading.allocations = sum(&|node| allocations(cluster, node));

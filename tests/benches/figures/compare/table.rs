@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use strowger_tests::bench::{BenchMetric, Guarded, Load, median, percentile, ratio, record};
 
 use super::server::Subject;
-use super::{Cost, RELAYED_CALLS, STEADY_S, CONCURRENCY, Workload};
+use super::{CONCURRENCY, Cost, RELAYED_CALLS, STEADY_S, Workload};
 use crate::workload::{check_target, scaled};
 
 /// A server with its measurements.

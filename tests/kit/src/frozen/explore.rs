@@ -294,7 +294,10 @@ impl<'de> Deserializer<'de> for Generator<'_> {
         let value = visitor.visit_some(Generator(self.0));
         self.0.depth -= 1;
         let inner = &self.0.last_shape;
-        assert!(!self.0.is_nullable, "an option of {inner} is ambiguous: the encoding cannot distinguish which of the two is absent");
+        assert!(
+            !self.0.is_nullable,
+            "an option of {inner} is ambiguous: the encoding cannot distinguish which of the two is absent"
+        );
         self.0.is_nullable = true;
         self.0.last_shape.push('?');
         value

@@ -642,9 +642,9 @@ impl World {
             Effect::End(leg, cause) => {
                 let leg_row = row.and_then(|row| row.leg(leg));
                 let uri = leg_row.and_then(|leg_row| leg_row.target.as_ref().map(|target| &target.uri));
-                let races_cancel = leg_row
-                    .is_some_and(|leg_row| matches!(leg_row.role, LegRole::Agent(_)) && leg_row.observed == ObservedLegState::Fresh)
-                    && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::RacesCancel);
+                let races_cancel = leg_row.is_some_and(|leg_row| {
+                    matches!(leg_row.role, LegRole::Agent(_)) && leg_row.observed == ObservedLegState::Fresh
+                }) && uri.and_then(|uri| phones.get(uri)) == Some(&Phone::RacesCancel);
                 if races_cancel && matches!(cause, Cause::NORMAL | Cause::ANSWERED_ELSEWHERE) {
                     set_phase(leg, LegPhase::Ending);
                     reports.push(answered(leg));
@@ -667,7 +667,8 @@ impl World {
                         observed.legs.entry(leg).or_default().announced = true;
                         reports.push(Observation::WhisperEnded { leg });
                     }
-                    Audio::Say(_, announcement) if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
+                    Audio::Say(_, announcement)
+                        if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
                     Audio::Tone(_) | Audio::Report(_) | Audio::Say(..) => {
                         reports.push(Observation::Confirmed { leg });
                     }

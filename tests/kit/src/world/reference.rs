@@ -146,7 +146,8 @@ impl Snapshot {
             .callbacks
             .values()
             .filter(|row| row.state == CallbackState::Waiting && callbacks_open(state, (&row.tenant, &row.queue)));
-        let waiting: Vec<WorkItem<'_>> = callers.map(WorkItem::caller).chain(callbacks.map(WorkItem::callback)).collect();
+        let waiting: Vec<WorkItem<'_>> =
+            callers.map(WorkItem::caller).chain(callbacks.map(WorkItem::callback)).collect();
         let free: Vec<AgentKey> = state
             .agents
             .iter()
@@ -159,7 +160,8 @@ impl Snapshot {
             let is_ring_all = spec.strategy == Strategy::RingAll;
             // Ring-all offers of one call count as a single dispatch decision.
             let is_new_decision = !is_ring_all || n == 0 || assignments[n - 1].item.id != current.item.id;
-            let candidates: Vec<&AgentKey> = free.iter().chain(rest.iter().map(|assignment| &assignment.agent)).collect();
+            let candidates: Vec<&AgentKey> =
+                free.iter().chain(rest.iter().map(|assignment| &assignment.agent)).collect();
             assert!(
                 is_eligible(state, &current.agent, &current.item),
                 "{} was offered to {}, who is not eligible",
@@ -171,15 +173,22 @@ impl Snapshot {
                 for other in others.filter(|other| other.id != current.item.id) {
                     let has_priority = has_precedence(state, &other, &current.item, now);
                     let can_serve = is_eligible(state, &current.agent, &other);
-                    assert!(!(has_priority && can_serve), "{} was offered to {} before {}", current.item.id, current.agent.1, other.id);
+                    assert!(
+                        !(has_priority && can_serve),
+                        "{} was offered to {} before {}",
+                        current.item.id,
+                        current.agent.1,
+                        other.id
+                    );
                 }
             }
             if current.item.preferred == Some(&current.agent.1) {
                 // The row no longer says whether the caller waited for this agent.
                 continue;
             }
-            let penalty =
-                |agent: &AgentKey| state.agents[agent].memberships.get(current.item.queue).map_or(0, |member| member.penalty);
+            let penalty = |agent: &AgentKey| {
+                state.agents[agent].memberships.get(current.item.queue).map_or(0, |member| member.penalty)
+            };
             let rank = self.rank(state, spec.strategy, &current.agent);
             for other in &candidates {
                 let Some(rank) = rank.filter(|_| **other != current.agent) else {
@@ -187,8 +196,8 @@ impl Snapshot {
                 };
                 let other_rank = self.rank(state, spec.strategy, other);
                 assert!(
-                    other_rank
-                        .is_none_or(|other_rank| (penalty(&current.agent), rank, &current.agent) < (penalty(other), other_rank, other))
+                    other_rank.is_none_or(|other_rank| (penalty(&current.agent), rank, &current.agent)
+                        < (penalty(other), other_rank, other))
                         || !is_eligible(state, other, &current.item),
                     "{} was offered to {} before {} by {:?}",
                     current.item.id,
@@ -371,7 +380,8 @@ fn check_queue_positions(state: &State) {
     for call in state.calls.values().filter(|call| call.is_waiting()) {
         let item = WorkItem::caller(call);
         let is_ahead = |other: &WorkItem<'_>| {
-            (other.tenant, other.queue) == (item.tenant, item.queue) && has_precedence(state, other, &item, state.meta.now.0)
+            (other.tenant, other.queue) == (item.tenant, item.queue)
+                && has_precedence(state, other, &item, state.meta.now.0)
         };
         let is_caller_ahead = |other: &&CallRow| other.has_queue_position() && is_ahead(&WorkItem::caller(other));
         let callers = state.calls.values().filter(is_caller_ahead).count();
@@ -415,7 +425,9 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
 fn needs_agent(call: &CallRow) -> bool {
     let queue_entry = call.queue_entry.as_ref();
     let has_media = call.silent_guest_leg().is_none();
-    call.is_waiting() && has_media && queue_entry.is_some_and(|queue_entry| queue_entry.offers.is_empty() && queue_entry.route_until.is_none())
+    call.is_waiting()
+        && has_media
+        && queue_entry.is_some_and(|queue_entry| queue_entry.offers.is_empty() && queue_entry.route_until.is_none())
 }
 
 /// Whether the agent matches by skills, queues and teams, given the relaxation steps reached.
@@ -457,16 +469,20 @@ fn is_eligible(state: &State, agent: &AgentKey, work_item: &WorkItem<'_>) -> boo
             active.queues.retain(is_active);
             spec.admits_agent(work_item.queue, &active, usize::MAX)
         };
-        is_active(work_item.queue) && (is_temporarily_assigned || matches_queue(site, work_item, spec, candidate) && is_admitted())
+        is_active(work_item.queue)
+            && (is_temporarily_assigned || matches_queue(site, work_item, spec, candidate) && is_admitted())
     };
     let skill_applies = *work_item.skill != SkillRule::Always
         && work_item.step == 0
         && site.agents.iter().any(|(id, other)| {
             let row = state.agents.get(&(work_item.tenant.clone(), id.clone()));
-            work_item.skill.matches(&other.skills) && is_member(id, other) && row.is_some_and(|row| is_on_duty(state, row))
+            work_item.skill.matches(&other.skills)
+                && is_member(id, other)
+                && row.is_some_and(|row| is_on_duty(state, row))
         });
-    let qualifies =
-        |id: &AgentId, candidate: &AgentSpec| is_member(id, candidate) && (!skill_applies || work_item.skill.matches(&candidate.skills));
+    let qualifies = |id: &AgentId, candidate: &AgentSpec| {
+        is_member(id, candidate) && (!skill_applies || work_item.skill.matches(&candidate.skills))
+    };
     if !qualifies(&agent.1, agent_spec) {
         return false;
     }

@@ -31,8 +31,10 @@ pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
 /// Every agent who talked after a transfer is attributed, and a campaign's queue never counts as entered.
 pub fn check(cdr: &CdrRow) -> Result<(), String> {
     let transferred_at = cdr.transfers.first().map(|transfer| transfer.at);
-    let talk_segments =
-        cdr.segments.iter().filter(|segment| segment.is_connected() && transferred_at.is_some_and(|at| segment.from > at));
+    let talk_segments = cdr
+        .segments
+        .iter()
+        .filter(|segment| segment.is_connected() && transferred_at.is_some_and(|at| segment.from > at));
     for segment in talk_segments {
         if let Some(LegRole::Agent(agent)) = &segment.with
             && !cdr.attribution().has_agent(agent.as_str())

@@ -21,7 +21,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_state::State;
 
 use super::oracle::{Oracle, Violation, is_trunk_leg};
-use super::{attribution, imports, site, segmentation};
+use super::{attribution, imports, segmentation, site};
 use crate::carrier::{check_refunds, is_refundable};
 use crate::disk::Disk;
 use crate::site::tenant;
@@ -55,7 +55,8 @@ impl World {
                 return;
             }
             let audit = Audit::load(disk, &state, &self.oracle, self.plan.first_level);
-            let undo_result = imports::check(disk, &self.oracle, self.plan.customers).map_err(|reason| ("import-undo", reason));
+            let undo_result =
+                imports::check(disk, &self.oracle, self.plan.customers).map_err(|reason| ("import-undo", reason));
             (audit.cases.len(), audit.check(is_final).and(undo_result))
         };
         self.oracle.cases = cases;
@@ -232,8 +233,7 @@ impl<'w> Audit<'w> {
                 }
             }
         }
-        let is_dialled =
-            |cdr: &&CdrRow| cdr.task.is_some() && !is_refundable(cdr) && cdr.legs.iter().any(is_trunk_leg);
+        let is_dialled = |cdr: &&CdrRow| cdr.task.is_some() && !is_refundable(cdr) && cdr.legs.iter().any(is_trunk_leg);
         let dialled = self.cdrs.values().filter(is_dialled).count();
         if dialled != recorded {
             return Err(format!("{recorded} attempts for {dialled} calls"));
@@ -291,8 +291,12 @@ impl<'w> Audit<'w> {
                 return Err(format!("no callback task for {id}: {call_back:?}"));
             }
         }
-        let search =
-            CaseSearch { lists: vec![CaseList::All], limit: usize::MAX, scan_limit: usize::MAX, ..CaseSearch::default() };
+        let search = CaseSearch {
+            lists: vec![CaseList::All],
+            limit: usize::MAX,
+            scan_limit: usize::MAX,
+            ..CaseSearch::default()
+        };
         let listed = find_cases(self.disk, &tenant(), &search, |_| true);
         let (listed, cases) = (listed.cases.len(), self.cases.len());
         if listed != cases {

@@ -27,7 +27,11 @@ pub fn extend(site: &mut Site) {
         spec.actions = vec![
             action(LOOKUP, Some(CaseTrigger::Opened), CaseEffect::Lookup("stock".into())),
             action(FOLLOW_UP, None, CaseEffect::State(CaseState::Waiting)),
-            action("escalate", Some(CaseTrigger::Overdue), CaseEffect::Assign(CaseOwner::Queue(site::OUTCOME_QUEUE.into()))),
+            action(
+                "escalate",
+                Some(CaseTrigger::Overdue),
+                CaseEffect::Assign(CaseOwner::Queue(site::OUTCOME_QUEUE.into())),
+            ),
         ];
     }
 }

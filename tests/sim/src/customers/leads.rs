@@ -195,7 +195,10 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
         if shared != list.shared {
             return Err(format!("{list:?} should share {shared:?}"));
         }
-        let partitions = list.partitions.iter().map(|partition| ((partition.zone, partition.is_priority), (partition.due, partition.head)));
+        let partitions = list
+            .partitions
+            .iter()
+            .map(|partition| ((partition.zone, partition.is_priority), (partition.due, partition.head)));
         if counts != list.counts || heads != BTreeMap::from_iter(partitions) {
             return Err(format!("{list:?} should have {counts:?} and {heads:?}"));
         }

@@ -12,13 +12,13 @@
 //! | `oracle` | tracks committed commands and checks each campaign call |
 //! | `audit` | cross-checks all customer rows |
 
-pub mod audit;
 mod attribution;
-pub mod oracle;
+pub mod audit;
 pub mod case_actions;
 pub mod imports;
 pub mod leads;
+pub mod oracle;
+pub mod segmentation;
 pub mod service;
 pub mod site;
-pub mod segmentation;
 pub mod work;

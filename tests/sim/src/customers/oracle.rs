@@ -69,7 +69,8 @@ impl World {
             if let Reply::Task(TaskReply::Started { call, .. }) = &reply {
                 self.arrived.insert(*call, state.meta.index);
             }
-            if let (Command::Crm { change: CrmChange::Task(TaskChange::Pacing(_)), .. }, Reply::Done) = (&command, &reply)
+            if let (Command::Crm { change: CrmChange::Task(TaskChange::Pacing(_)), .. }, Reply::Done) =
+                (&command, &reply)
             {
                 self.count("pacing rounds");
             }

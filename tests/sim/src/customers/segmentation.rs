@@ -50,7 +50,8 @@ fn next_command(handle: &NodeHandle) -> Option<(CommandClient, Command)> {
         (Arc::clone(&row.site), row.version)
     };
     let step = step(&node.disk, &site, TimeMs(world.clock(handle.node)))?;
-    let command = Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Resegment { site_version, step } };
+    let command =
+        Command::Crm { id: String::new(), tenant: tenant(), change: CrmChange::Resegment { site_version, step } };
     Some((process.commands.clone(), command))
 }
 

@@ -60,8 +60,10 @@ pub(super) fn change_appointment(world: &mut World, node: u64, state: &State) ->
 
 /// No slot is booked twice, and the station's index has exactly the bookings of the cases.
 pub(super) fn check(rows: &dyn RowsRead, cases: &[Case]) -> Result<(), String> {
-    let booked: BTreeSet<_> =
-        cases.iter().filter_map(|case| case.booking().map(|appointment| (appointment.start, appointment.end, case.id))).collect();
+    let booked: BTreeSet<_> = cases
+        .iter()
+        .filter_map(|case| case.booking().map(|appointment| (appointment.start, appointment.end, case.id)))
+        .collect();
     let indexed = station_bookings(rows, &tenant(), STATION, (TimeMs(0), TimeMs(u64::MAX)));
     if !booked.iter().eq(&indexed) {
         return Err(format!("{booked:?} are booked, but the index has {indexed:?}"));

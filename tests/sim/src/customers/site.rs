@@ -9,7 +9,7 @@ use strowger_model::ids::{CustomerId, Extension, KindName, QueueName, TrunkName}
 use strowger_model::number::E164;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
 use strowger_model::site::{
-    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec, ValueType, ValueSpec,
+    CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec, ValueSpec, ValueType,
 };
 use strowger_model::time::TimeMs;
 

@@ -19,8 +19,8 @@ use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{audit, imports, leads, site};
-use crate::rng::Rng;
 use crate::operators::change_site;
+use crate::rng::Rng;
 use crate::site::tenant;
 use crate::world::{Event, Sim, World};
 
@@ -173,7 +173,8 @@ fn submit_wrap_up(world: &mut World, node: u64, state: &State, agent: &AgentRow)
     let (is_settling, rng) = (world.is_settling, &mut world.rng);
     let opts_out = may_opt_out && rng.chance_per_mille(30);
     // On a predictive call, a machine outcome that arrives after wrap-up may legitimately exceed the abandon limit.
-    let may_mark = state.has_level(3) && !is_settling && last.task.as_ref().is_some_and(|task| task.predictive_status.is_none());
+    let may_mark =
+        state.has_level(3) && !is_settling && last.task.as_ref().is_some_and(|task| task.predictive_status.is_none());
     let outcome = if opts_out {
         site::DNC_OUTCOME
     } else if may_mark && rng.chance_per_mille(200) {
@@ -297,7 +298,8 @@ fn change_task(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
 
 fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
     let disk = &world.nodes.get(&node)?.disk;
-    let search = CaseSearch { lists: vec![CaseList::All], limit: PAGE_SIZE, scan_limit: PAGE_SIZE, ..CaseSearch::default() };
+    let search =
+        CaseSearch { lists: vec![CaseList::All], limit: PAGE_SIZE, scan_limit: PAGE_SIZE, ..CaseSearch::default() };
     let cases = find_cases(disk, &tenant(), &search, |_| true).cases;
     let mut edit = CaseEdit { case: world.rng.pick(&cases)?.id, ..CaseEdit::default() };
     match world.rng.range(0, 9) {

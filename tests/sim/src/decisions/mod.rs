@@ -150,7 +150,12 @@ fn diff(path: &str, recorded: &Value, current: &Value, differences: &mut Vec<Str
             for key in map.keys().chain(other.keys().filter(|key| !map.contains_key(*key))) {
                 let value = |object: &serde_json::Map<String, Value>| object.get(key).cloned();
                 let (recorded_field, other) = (value(map), value(other));
-                diff(&format!("{path}.{key}"), &recorded_field.unwrap_or_default(), &other.unwrap_or_default(), differences);
+                diff(
+                    &format!("{path}.{key}"),
+                    &recorded_field.unwrap_or_default(),
+                    &other.unwrap_or_default(),
+                    differences,
+                );
             }
         }
         (Value::Array(items), Value::Array(other)) if items.len() == other.len() => {
@@ -166,11 +171,29 @@ fn diff(path: &str, recorded: &Value, current: &Value, differences: &mut Vec<Str
 
 /// Variants and fields within `Audio` as older builds print them, with their current names.
 const FORMER_NAMES: &[(&str, &str)] = &[
-    ("CallbackKept", "CallbackConfirmed"), ("Done", "Success"), ("HelpCalled", "HelpRequested"), ("Informs", "RecordingNotice"),
-    ("ModeratorPinAsked", "ModeratorPinPrompt"), ("NotCalled", "CallbackSkipped"), ("Notice", "ConferenceTone"), ("PassedOn", "Forwarded"),
-    ("PinAsked", "PinPrompt"), ("Refused", "Error"), ("Rings", "DndOff"), ("RoomFull", "ConferenceFull"), ("RoomWaiting", "WaitingForModerator"),
-    ("Silent", "DndOn"), ("Sound", "Audio"), ("SoundMissing", "AudioMissing"), ("Speak", "RecordGreeting"), ("Spoken", "Recorded"), ("Words", "Prompts"),
-    ("heard", "old"), ("own_words", "prompt_set"), ("place", "position"), ("said", "phrases"),
+    ("CallbackKept", "CallbackConfirmed"),
+    ("Done", "Success"),
+    ("HelpCalled", "HelpRequested"),
+    ("Informs", "RecordingNotice"),
+    ("ModeratorPinAsked", "ModeratorPinPrompt"),
+    ("NotCalled", "CallbackSkipped"),
+    ("Notice", "ConferenceTone"),
+    ("PassedOn", "Forwarded"),
+    ("PinAsked", "PinPrompt"),
+    ("Refused", "Error"),
+    ("Rings", "DndOff"),
+    ("RoomFull", "ConferenceFull"),
+    ("RoomWaiting", "WaitingForModerator"),
+    ("Silent", "DndOn"),
+    ("Sound", "Audio"),
+    ("SoundMissing", "AudioMissing"),
+    ("Speak", "RecordGreeting"),
+    ("Spoken", "Recorded"),
+    ("Words", "Prompts"),
+    ("heard", "old"),
+    ("own_words", "prompt_set"),
+    ("place", "position"),
+    ("said", "phrases"),
 ];
 
 /// Drops the names of nested structs from `Debug` text and updates [`FORMER_NAMES`]: a rename changes no decision.

@@ -56,8 +56,7 @@ fn assert_no_violations(outcomes: &[Outcome]) {
 
 #[test]
 fn same_seed_produces_identical_trace() {
-    let plan =
-        Plan { busy_ms: 20_000, fault_every_ms: 5_000, full_trace: true, ..with_channels(1, FEATURE_LEVEL - 1) };
+    let plan = Plan { busy_ms: 20_000, fault_every_ms: 5_000, full_trace: true, ..with_channels(1, FEATURE_LEVEL - 1) };
     let (first, second) = (run(plan.clone()), run(plan));
     let mut lines = first.trace.lines().zip(second.trace.lines());
     assert_eq!(lines.find(|(line, other)| line != other), None);
@@ -191,7 +190,12 @@ fn customer_data_stays_consistent_over_100k_calls() {
             let seed = outcome.seed;
             println!(
                 "{seed} | {} | {} | {} | {} | {} | {}",
-                outcome.calls, outcome.connected_calls, outcome.campaign_calls, outcome.cases, outcome.opt_outs, outcome.faults
+                outcome.calls,
+                outcome.connected_calls,
+                outcome.campaign_calls,
+                outcome.cases,
+                outcome.opt_outs,
+                outcome.faults
             );
             if let Some((property, reason)) = &outcome.violation {
                 panic!("make sim CUSTOMERS=1 SEED={seed} breaks {property}: {reason}");

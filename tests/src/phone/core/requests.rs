@@ -13,7 +13,12 @@ use crate::rtp::{Audio, RtpPump};
 
 impl Core {
     /// Sends a REGISTER with `headers` instead of the phone's Contact, retrying with credentials if challenged.
-    pub fn register_with_headers(&self, server: SocketAddr, headers: &[(&str, &str)], timeout: Duration) -> Option<Message> {
+    pub fn register_with_headers(
+        &self,
+        server: SocketAddr,
+        headers: &[(&str, &str)],
+        timeout: Duration,
+    ) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
         request.headers.retain(|(name, _)| name != "Contact");

@@ -89,7 +89,8 @@ fn measure_answer(
     if queue_audio == QueueAudio::Advert {
         caller_audio.send_dtmf("2");
     }
-    call.wait(DEADLINE, |_| queue_audio.is_playing(&caller_audio)).unwrap_or_else(|| panic!("{queue_audio:?} is never played"));
+    call.wait(DEADLINE, |_| queue_audio.is_playing(&caller_audio))
+        .unwrap_or_else(|| panic!("{queue_audio:?} is never played"));
     // Answer at different points of the audio.
     std::thread::sleep(delay);
     let was_playing = queue_audio.is_playing(&caller_audio);
@@ -187,8 +188,7 @@ fn measure_latency(rounds: usize) {
         let longest = sample.agent_ms.max(sample.caller_ms);
         latency::record("two-way audio", Duration::from_secs_f64(longest.max(0.0) / 1_000.0), LATENCY_LIMIT);
     }
-    let cdrs =
-        eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= samples.len()));
+    let cdrs = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= samples.len()));
     let answered = cdrs.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((cdrs.len(), answered.count()), (samples.len(), samples.len()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

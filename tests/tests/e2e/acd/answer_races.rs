@@ -104,7 +104,12 @@ fn report_latency(label: &str, mut times: Vec<Duration>) {
 
 /// The time from each message that satisfies `first` to the last of the next `count` messages
 /// that satisfy `then`.
-fn intervals(captured: &[CapturedMessage], first: impl Fn(&CapturedMessage) -> bool, then: impl Fn(&CapturedMessage) -> bool, count: usize) -> Vec<Duration> {
+fn intervals(
+    captured: &[CapturedMessage],
+    first: impl Fn(&CapturedMessage) -> bool,
+    then: impl Fn(&CapturedMessage) -> bool,
+    count: usize,
+) -> Vec<Duration> {
     let mut times = Vec::new();
     let mut rest = captured;
     while let Some(index) = rest.iter().position(&first) {
@@ -408,9 +413,7 @@ fn answer_racing_offer_timeout_has_one_outcome() {
         }
         wait_ready(&api, 7 + RACERS);
     }
-    let rows = eventually(DEADLINE, "every call has a CDR", || {
-        api.cdrs().filter(|rows| rows.len() >= RACES * RACERS)
-    });
+    let rows = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= RACES * RACERS));
     assert_eq!(rows.len(), RACES * RACERS, "exactly one CDR per call");
     let answered = rows.iter().filter(|row| row["disposition"] == "answered");
     let abandoned = rows.iter().filter(|row| row["disposition"] == "abandoned");

@@ -178,7 +178,9 @@ fn missed_offers_pause_the_agent_until_feature_code() {
     // The second agent was free when the second caller's turn came; the first caller follows.
     offer.ended(DEADLINE).expect("it rings out");
     to_second.answer();
-    to_second.wait(DEADLINE, |_| to_second.audio().detects_tone(520)).expect("the second agent talks with the second caller");
+    to_second
+        .wait(DEADLINE, |_| to_second.audio().detects_tone(520))
+        .expect("the second agent talks with the second caller");
     to_second.hang_up();
     y_call.ended(DEADLINE).expect("the call ends");
     let to_second = second.incoming(1, DEADLINE).expect("the first caller is offered to the second agent");

@@ -48,8 +48,9 @@ struct Phones {
 
 impl Phones {
     fn new(cluster: &Cluster) -> Self {
-        let phone =
-            |last_octet, user: &str, password: &str, hz| Phone::new(IpAddr::from([127, 0, 0, last_octet]), user, password, hz);
+        let phone = |last_octet, user: &str, password: &str, hz| {
+            Phone::new(IpAddr::from([127, 0, 0, last_octet]), user, password, hz)
+        };
         let agent = phone(81, "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(cluster.service(0), 600), Some(200));
         Self { a: phone(82, A, "", 440), b: phone(83, B, "", 620), agent }
@@ -83,7 +84,9 @@ fn position(cluster: &Cluster, from: &str) -> Option<u64> {
 }
 
 fn wait_position(cluster: &Cluster, from: &str, expected: Option<u64>) {
-    eventually(DEADLINE, &format!("{from} is at position {expected:?}"), || (position(cluster, from) == expected).then_some(()));
+    eventually(DEADLINE, &format!("{from} is at position {expected:?}"), || {
+        (position(cluster, from) == expected).then_some(())
+    });
 }
 
 /// Calls `number` through the service address with index `service`, and waits for music on hold.
@@ -168,7 +171,9 @@ fn reserved_position_survives_node_failure() {
     let victim = cluster.leader();
     let find_service = |cluster: &Cluster, on_victim: bool| {
         let mut services = 0..6;
-        services.find(|at| (cluster.holder(cluster.service(*at)) == victim) == on_victim).expect("each node holds addresses")
+        services
+            .find(|at| (cluster.holder(cluster.service(*at)) == victim) == on_victim)
+            .expect("each node holds addresses")
     };
 
     println!("A hangs up, then its node, the leader, is killed");

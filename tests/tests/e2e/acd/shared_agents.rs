@@ -150,7 +150,8 @@ fn assert_stats_add_up(cluster: &Cluster, cdrs: &[Value]) {
 /// Prints how long free agents waited for their next offer, listing gaps after a kill separately.
 fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
     let is_after_kill = |at: f64| kills.iter().any(|kill| (0.0..POST_KILL_WINDOW_S).contains(&(at - kill)));
-    let (post_kill, steady): (Vec<Gap>, Vec<Gap>) = agent_calls.gaps.iter().copied().partition(|gap| is_after_kill(gap.at));
+    let (post_kill, steady): (Vec<Gap>, Vec<Gap>) =
+        agent_calls.gaps.iter().copied().partition(|gap| is_after_kill(gap.at));
     for (label, gaps) in [("otherwise", steady), ("within 2 s of a kill", post_kill)] {
         let ms: Vec<f64> = gaps.iter().map(|gap| gap.seconds * 1_000.0).collect();
         println!(
@@ -179,7 +180,9 @@ fn run_load(load: &Load) {
     let total = u64::from(load.calls) * 4;
     let progress = || {
         let counts = running.iter().map(Running::counts);
-        counts.fold((0, 0), |(created, finished), counts| (created + counts.created, finished + counts.successful + counts.failed))
+        counts.fold((0, 0), |(created, finished), counts| {
+            (created + counts.created, finished + counts.successful + counts.failed)
+        })
     };
     let all_created = poll_until(Duration::from_secs(500), || (progress().0 >= total).then_some(()));
     assert!(all_created.is_some(), "callers: {:?}", progress());
@@ -223,8 +226,10 @@ fn run_load(load: &Load) {
     let agent_calls = AgentCalls::parse(&agents.messages());
     print_gaps(&agent_calls, &kills);
     // If an agent's node crashed, the BYE comes from another node and may arrive after the next offer.
-    let (during_failover, double): (Vec<_>, Vec<_>) =
-        agent_calls.double_offers.iter().partition(|double| kills.iter().any(|at| (0.0..POST_KILL_WINDOW_S).contains(&(double.at - at))));
+    let (during_failover, double): (Vec<_>, Vec<_>) = agent_calls
+        .double_offers
+        .iter()
+        .partition(|double| kills.iter().any(|at| (0.0..POST_KILL_WINDOW_S).contains(&(double.at - at))));
     println!(
         "{} offers; double offers to an agent's phone: {}, plus {} while a call lost with its node was \
          being cleared",

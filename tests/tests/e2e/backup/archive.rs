@@ -134,11 +134,15 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
 fn local_copies_are_kept_until_the_archive_is_writable() {
     let dir = tempfile::tempdir().expect("temp dir");
     let [ratio, backup, key] = ["share", "backup", "key"].map(|name| dir.path().join(name));
-    let (mut cluster, id, _phone) = cluster_with_recording(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), path_string(&ratio))]);
+    let (mut cluster, id, _phone) =
+        cluster_with_recording(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), path_string(&ratio))]);
     eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     let size = assert_plays(&cluster.api(1), &id);
-    let backup_result =
-        run_subcommand("backup", &cluster.node_file(1), &["--recordings", "--to", &path_string(&backup), "--key-to", &path_string(&key)]);
+    let backup_result = run_subcommand(
+        "backup",
+        &cluster.node_file(1),
+        &["--recordings", "--to", &path_string(&backup), "--key-to", &path_string(&key)],
+    );
     assert_eq!((backup_result.0, backup_result.2.as_str()), (0, ""));
 
     std::fs::create_dir(&ratio).expect("writable directory");

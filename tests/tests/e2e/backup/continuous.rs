@@ -8,16 +8,16 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use serde_json::Value;
 use strowger_tests::api::Api;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Policy;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use strowger_tests::seaweedfs::SeaweedFs;
 use strowger_tests::sipp::Sipp;
 use tempfile::TempDir;
 
-use crate::backup::snapshot::{MAILBOX, flip_bit, assert_voicemail_plays, leave_message, phone, path_str};
+use crate::backup::snapshot::{MAILBOX, assert_voicemail_plays, flip_bit, leave_message, path_str, phone};
 
 const RECORDED_NUMBER: &str =
     "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
@@ -87,7 +87,8 @@ pub(crate) fn assert_failure((code, out, err): (i32, String, String), needles: &
 
 pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| !path_str(path).contains('~')).collect();
+    let mut files: Vec<PathBuf> =
+        entries.map(|entry| entry.path()).filter(|path| !path_str(path).contains('~')).collect();
     files.sort();
     files
 }
@@ -190,7 +191,8 @@ fn point_in_time_restore_keeps_later_erasures_and_dnc_entries() {
 
     let window = assert_success(offsite.restore("unused", &["--check"]));
     assert_eq!(window.matches("window from").count(), 1, "{window}");
-    let output = assert_success(offsite.restore("past", &["--until", &created.to_string(), "--skip-erasure", &mistaken]));
+    let output =
+        assert_success(offsite.restore("past", &["--until", &created.to_string(), "--skip-erasure", &mistaken]));
     assert_contains_all(&output, &[&valid, "1 later erasures and 1 later do-not-call", "strowger restore resume"]);
     let node = offsite.start("past");
     wait_for_customers(&node.api(), &[2, 3, 4]);
@@ -298,7 +300,11 @@ fn stopped_node_is_backed_up_even_if_its_next_entry_panics() {
         path_str(&third),
     ]);
     assert_contains_all(&assert_success(binaries::run(&mut backup)), &["panics", "not in this backup"]);
-    assert_success(run_subcommand("restore", &node_file(&offsite.path("rescued"), 1), &["--from", path_str(&third), "--without-key"]));
+    assert_success(run_subcommand(
+        "restore",
+        &node_file(&offsite.path("rescued"), 1),
+        &["--from", path_str(&third), "--without-key"],
+    ));
 
     let node = offsite.start("old");
     wait_for_customers(&node.api(), &[2]);

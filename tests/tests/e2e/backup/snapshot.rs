@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
-use strowger_tests::rng::SeededRng;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::Process;
+use strowger_tests::rng::SeededRng;
 use strowger_tests::single_node::{SingleNode, strowgerd, timed};
 
 /// The tone that every phone in this module sends.

@@ -166,7 +166,8 @@ fn internal_call_outcomes_have_the_right_status_and_cdr() {
     latency::measure(CDR_LATENCY_MAX, "each call has a CDR", || {
         let rows = cluster.api(1).cdrs()?;
         let to_b: Vec<&Value> = rows.iter().filter(|r| r["to"].as_str().is_some_and(|t| t.contains("1006"))).collect();
-        let all = expected.iter().all(|disposition| to_b.iter().filter(|r| r["disposition"] == *disposition).count() == 1);
+        let all =
+            expected.iter().all(|disposition| to_b.iter().filter(|r| r["disposition"] == *disposition).count() == 1);
         all.then_some(())
     });
     assert_eq!(a.options(first), Some(200));
@@ -215,5 +216,7 @@ fn calls_fork_to_all_contacts_until_they_unregister() {
     assert_eq!(new.register(cluster.service(4), 0), Some(200));
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
-    eventually(DEADLINE, "no registrations remain", || cluster.api(3).list("/v1/registrations")?.is_empty().then_some(()));
+    eventually(DEADLINE, "no registrations remain", || {
+        cluster.api(3).list("/v1/registrations")?.is_empty().then_some(())
+    });
 }

@@ -55,7 +55,9 @@ fn diversion_routes_the_call_and_forwarding_keeps_the_caller_id() {
     assert!(desk.call(server, "*7185550123").ended(DEADLINE).is_some());
 
     let diversion = [("Diversion", "<sip:+4989555444@127.0.0.50>;reason=no-answer")];
-    for (n, (headers, expected_diversion)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")].into_iter().enumerate() {
+    for (n, (headers, expected_diversion)) in
+        [(&diversion[..], "+493055501002"), (&[], "+493055504001")].into_iter().enumerate()
+    {
         let call = caller.call_with_headers(server, "4001", headers);
         let invite = mobile.incoming(n, DEADLINE).expect("it is forwarded").peer_message();
         assert_eq!((invite.user("From").as_str(), invite.user("Diversion").as_str()), (CALLER, expected_diversion));

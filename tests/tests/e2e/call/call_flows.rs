@@ -39,15 +39,15 @@
 //!
 //! `transfers` also covers the 24 variants of transferring a queue call.
 
-mod consultation;
 mod basic;
-mod fixture;
-mod softphones;
-mod recording;
+mod consultation;
 mod failed_transfers;
-mod services;
+mod fixture;
 mod multi_party;
+mod recording;
+mod services;
 mod site;
+mod softphones;
 mod transfers;
 
 use std::sync::atomic::{AtomicUsize, Ordering};

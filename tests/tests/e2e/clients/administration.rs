@@ -1,8 +1,8 @@
 //! Client administration, quotas, costs and site templates, through the CLI and SIP.
 
+use strowger_tests::binaries::run;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::run;
 use strowger_tests::sipp::Sipp;
 
 /// The CLI with one token, run in the site's directory against node 1.

@@ -3,10 +3,10 @@
 use std::os::unix::fs::FileExt;
 use std::process::Command;
 
+use strowger_tests::binaries::{self, run};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::run_to_completion;
-use strowger_tests::binaries::{self, run};
 
 #[test]
 fn node_with_mismatched_fingerprint_exits_and_raises_an_alarm() {

@@ -4,13 +4,13 @@ use std::fs;
 use std::net::SocketAddr;
 
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
-use crate::operations::http_proxy::{apply, enter_namespace, shell, run_ok};
+use crate::operations::http_proxy::{apply, enter_namespace, run_ok, shell};
 
 const SECTIONS: &str = r#"
 [web]

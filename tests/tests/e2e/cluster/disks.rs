@@ -6,12 +6,12 @@ use std::process::Command;
 
 use crate::cluster::damage::{data_dir, entries, flip_bit, open};
 use serde_json::{Value, json};
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::process::has_exited;
-use strowger_tests::binaries;
 
 /// A client's acknowledged writes: extensions imported one at a time.
 struct History<'a> {

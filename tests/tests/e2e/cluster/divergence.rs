@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use rocksdb::{DB, IteratorMode, Options};
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 /// The key of the queue's stats, without the group and table prefix: tenant, kind, name.
 const STATS_KEY: &[u8] = b"demo\0queue\0main\0";

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use crate::cluster::damage::{data_dir, entries, flip_bit, keys, open};
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 /// Runs the check. Returns the exit code, the report and stderr.
 fn doctor(dir: &Path) -> (i32, Value, String) {

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::machine::Disk;
+use strowger_tests::binaries;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
+use strowger_tests::netns_cluster::machine::Disk;
 use strowger_tests::network::Network;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 const SITE: &str = r#"
 cluster = { service_addresses = ["127.0.0.1"] }

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, nth_phone_ip, service};
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::latency;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip, phone_ip, service};
 use strowger_tests::phone::{Call, Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// New work must be rejected within this time; `SLACK` allows for a busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
@@ -228,7 +228,8 @@ fn isolated_node_keeps_its_calls_and_rejects_new_ones() {
     waiting.ended(DEADLINE).expect("the far end is released");
     second_ring.hang_up();
     unanswered.ended(DEADLINE).expect("the far end is released");
-    let answered: Vec<&Call> = shared.legs[..4].iter().chain(&exclusive.legs[..2]).chain([&waiting, &unanswered]).collect();
+    let answered: Vec<&Call> =
+        shared.legs[..4].iter().chain(&exclusive.legs[..2]).chain([&waiting, &unanswered]).collect();
     let callee_legs: Vec<&Call> = shared.legs[4..].iter().chain(&exclusive.legs[2..]).collect();
     let records = settle_and_check_cdrs(&cluster, &answered, &callee_legs);
     assert_actual_talk_time(&records, &exclusive.legs[0]);

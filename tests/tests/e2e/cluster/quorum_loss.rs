@@ -94,7 +94,8 @@ fn audio_continues_without_quorum_and_new_work_is_rejected() {
     cluster.restart(2);
     let records: Vec<Value> = eventually(DEADLINE, "the CDR is written", || {
         let rows = cluster.api(1).cdrs()?;
-        let matching: Vec<Value> = rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
+        let matching: Vec<Value> =
+            rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
         (!matching.is_empty()).then_some(matching)
     });
     assert_eq!(records.len(), 1, "{records:#?}");

@@ -7,11 +7,11 @@ use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::run_subcommand;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::{customers, binaries};
+use strowger_tests::{binaries, customers};
 
-use crate::cluster::damage::{corrupt_sst, data_dir, forge, keys, open, corrupt_bytes};
-use crate::cluster::disks::{wait_for_alarm, wait_declared_down};
-use crate::recording::failover::{AgentCall, service_address_of, enable_recording, get_recording, stored_path};
+use crate::cluster::damage::{corrupt_bytes, corrupt_sst, data_dir, forge, keys, open};
+use crate::cluster::disks::{wait_declared_down, wait_for_alarm};
+use crate::recording::failover::{AgentCall, enable_recording, get_recording, service_address_of, stored_path};
 
 const SCRUB_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -163,6 +163,8 @@ fn scrub_finds_corruption_in_unread_data() {
     });
     assert!(std::fs::read(&file).expect("the replica still exists") == repairable);
     corrupt_bytes(&replicas[1].1, 1_000);
-    eventually(SCRUB_TIMEOUT, "all replicas are intact", || (doctor_check(&cluster, "scrub")["result"] == "fine").then_some(()));
+    eventually(SCRUB_TIMEOUT, "all replicas are intact", || {
+        (doctor_check(&cluster, "scrub")["result"] == "fine").then_some(())
+    });
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -94,7 +94,8 @@ fn twenty_power_cuts_with_one_wrong_clock_lose_nothing() {
 #[test]
 fn single_node_clock_jump_deletes_nothing_until_confirmed() {
     let mut clock = None;
-    let cluster = Cluster::sized_with_env(1, "basic.toml", |dir| clock.insert(FakeClock::real(dir)).environment().to_vec());
+    let cluster =
+        Cluster::sized_with_env(1, "basic.toml", |dir| clock.insert(FakeClock::real(dir)).environment().to_vec());
     let clock = clock.expect("set during start-up");
     let set_ahead = |years: usize| {
         clock.jump(cluster.pid(1), years * 365 * 24);

@@ -4,7 +4,7 @@
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::recording::failover::{AgentCall, service_address_of, enable_recording, get_recording};
+use crate::recording::failover::{AgentCall, enable_recording, get_recording, service_address_of};
 
 fn set_zone(cluster: &mut Cluster, node: u64, zone: &str) {
     cluster.terminate(node);

@@ -6,10 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strowger_tests::binaries::{run, strowger, strowgerd};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::{run, strowger, strowgerd};
 
 /// The API resources and their fields.
 const OBJECTS: &[(&str, &str)] = &[

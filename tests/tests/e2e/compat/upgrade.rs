@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords};
-use strowger_tests::netns_cluster::{NetnsCluster, floating};
-use strowger_tests::cluster::node_number;
-use strowger_tests::rng::SeededRng;
-use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::binaries;
+use strowger_tests::cluster::node_number;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords};
+use strowger_tests::netns_cluster::{NetnsCluster, floating};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
+use strowger_tests::rng::SeededRng;
 
 use self::campaign::Campaign;
 use self::centre::Centre;
@@ -55,7 +55,8 @@ struct Scenario {
 
 fn site() -> Site {
     let device = load::agents_device();
-    let unstaffed_number = format!("[[number]]\nnumber = \"{}\"\ntarget = \"queue:later\"\npublic = true\n", centre::UNSTAFFED_QUEUE);
+    let unstaffed_number =
+        format!("[[number]]\nnumber = \"{}\"\ntarget = \"queue:later\"\npublic = true\n", centre::UNSTAFFED_QUEUE);
     Site::new(FailoverMode::Address, (1..=ADDRESSES).map(floating))
         .device("3001-4999", load::callee_device())
         .number("5008", "main")
@@ -244,7 +245,8 @@ impl Upgrade {
         checks.check_final(&cluster, &totals);
         let rows = cluster.any_api().cdrs().expect("a node answers");
         let talk_times = totals.talk_times.iter();
-        let mut expected: Vec<_> = talk_times.map(|(number, duration)| ("to", number.as_str(), "talk_ms", *duration)).collect();
+        let mut expected: Vec<_> =
+            talk_times.map(|(number, duration)| ("to", number.as_str(), "talk_ms", *duration)).collect();
         let waited = centre.wait_times();
         expected.extend(waited.map(|(from, waited)| ("from", from, "wait_ms", waited)));
         let mut max_error = Duration::ZERO;
@@ -360,7 +362,8 @@ fn source_feature_level() -> u64 {
 /// Exercises the upgrade procedure with a single build.
 #[test]
 fn rolling_restart_loses_no_calls() {
-    let scenario = Scenario { calls: 12, callers: 2, waiting: 2, served: 2, leader_first: false, has_two_builds: false };
+    let scenario =
+        Scenario { calls: 12, callers: 2, waiting: 2, served: 2, leader_first: false, has_two_builds: false };
     upgrade(&scenario, &binaries::dir());
 }
 
@@ -372,7 +375,8 @@ fn upgrade_from_old_build(leader_first: bool) {
     let calls: usize = requested.and_then(|text| text.parse().ok()).unwrap_or(200);
     // The queue traffic shrinks with a small run.
     let callers = (calls / 6).clamp(2, 10);
-    let scenario = Scenario { calls, callers, waiting: callers, served: 2 * callers, leader_first, has_two_builds: true };
+    let scenario =
+        Scenario { calls, callers, waiting: callers, served: 2 * callers, leader_first, has_two_builds: true };
     upgrade(&scenario, Path::new(&old));
 }
 

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;

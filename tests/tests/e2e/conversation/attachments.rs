@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
-use crate::backup::continuous::{Offsite, wait_archived, assert_failure, files, assert_success};
+use crate::backup::continuous::{Offsite, assert_failure, assert_success, files, wait_archived};
 use crate::backup::snapshot::{flip_bit, invite, path_str};
 
 const SECRET: &str = "0123456789abcdef0123";
@@ -108,7 +108,10 @@ fn every_kind_of_backup_restores_attachments() {
         binaries::run(binaries::strowgerd().args(["doctor", "--data"]).arg(file.with_file_name("data")));
     assert!(code == 1 && report.contains(&in_base.id), "{report}");
     let incomplete = offsite.path("incomplete");
-    assert_failure(run_subcommand("backup", &file, &["--to", path_str(&incomplete)]), &["SW0112", "1 attachments are not included"]);
+    assert_failure(
+        run_subcommand("backup", &file, &["--to", path_str(&incomplete)]),
+        &["SW0112", "1 attachments are not included"],
+    );
     let partial = node_file(&offsite.path("partial"), 1);
     let restore = |flags: &[&str]| {
         run_subcommand("restore", &partial, &[&["--from", path_str(&incomplete), "--without-key"][..], flags].concat())
@@ -123,12 +126,14 @@ fn every_kind_of_backup_restores_attachments() {
     short_lived.wait_deleted(&node);
     assert_eq!(restored.api().get(&short_lived.route()).expect("a response").status, 404);
     drop(restored);
-    let listed = assert_success(
-        offsite
-            .restore("listed", &["--check", "--from", path_str(&backups[0]), "--erased", path_str(&offsite.path("archive"))]),
-    );
+    let listed = assert_success(offsite.restore(
+        "listed",
+        &["--check", "--from", path_str(&backups[0]), "--erased", path_str(&offsite.path("archive"))],
+    ));
     assert!(listed.contains(&short_lived.conversation), "{listed}");
-    assert_success(offsite.restore("earlier", &["--until-entry", &entry, "--skip-deletion", &short_lived.conversation]));
+    assert_success(
+        offsite.restore("earlier", &["--until-entry", &entry, "--skip-deletion", &short_lived.conversation]),
+    );
     let restored = Daemon::run(&offsite.path("earlier/node.toml"), 1);
     in_base.assert_served(&restored.api());
     short_lived.assert_served(&restored.api());
@@ -192,7 +197,10 @@ fn new_node_fetches_attachments_and_reports_lost_ones() {
     let export = api.download("/v1/person/data?number=ben@example.org").expect("a ZIP file");
     assert!(String::from_utf8_lossy(&export).contains("a.json.MISSING.txt"));
     let backup = cluster.dir().join("backup");
-    assert_failure(run_subcommand("backup", &first, &["--to", path_str(&backup)]), &["SW0112", "1 attachments are not included"]);
+    assert_failure(
+        run_subcommand("backup", &first, &["--to", path_str(&backup)]),
+        &["SW0112", "1 attachments are not included"],
+    );
     assert!(backup.join("manifest.json").exists());
 
     let second = node_file(&cluster.dir().join("n2"), 2);

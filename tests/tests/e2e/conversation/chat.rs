@@ -105,7 +105,8 @@ fn origins_rates_and_callbacks_are_limited() {
         };
     assert_eq!(["https://www.shop.example", "http://127.0.0.1:8099", api.base()].map(handshake_status), [204; 3]);
     assert_eq!(
-        ["https://myshop.example", "https://www.shop.example.org", "http://www.shop.example", "null"].map(handshake_status),
+        ["https://myshop.example", "https://www.shop.example.org", "http://www.shop.example", "null"]
+            .map(handshake_status),
         [403; 4]
     );
     let [mut first, mut second] = [1, 2].map(|number| Visitor::new(api.base(), number));

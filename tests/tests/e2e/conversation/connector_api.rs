@@ -13,9 +13,9 @@ use strowger_tests::api::Api;
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::{manual, binaries};
+use strowger_tests::{binaries, manual};
 
-use crate::conversation::email::{configure, await_connector_check, expect_message, field, path, post};
+use crate::conversation::email::{await_connector_check, configure, expect_message, field, path, post};
 use crate::operations::http_proxy::{Server, run_ok};
 
 const SECRET: &str = "0123456789abcdef0123";

@@ -9,9 +9,9 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 /// An external server process, killed when the test ends.
 struct Process(Child);
@@ -65,8 +65,7 @@ impl Smsc {
 }
 
 pub(crate) fn install(tool: &str) -> String {
-    let (code, out, error) =
-        binaries::run(Command::new(binaries::repository().join("packaging/setup.sh")).arg(tool));
+    let (code, out, error) = binaries::run(Command::new(binaries::repository().join("packaging/setup.sh")).arg(tool));
     assert_eq!(code, 0, "{error}");
     out.trim().to_owned()
 }
@@ -106,7 +105,8 @@ fn expect_messages(cluster: &Cluster, number: &str, field: &str, expected: &[&st
     let (api, mut messages) = (cluster.any_api(), Vec::new());
     let matched = strowger_tests::poll::poll_until(DEADLINE, || {
         messages.clear();
-        for conversation in api.list(&format!("/v1/interactions?state=all&address={}", number.replace('+', "%2B")))?.iter().rev()
+        for conversation in
+            api.list(&format!("/v1/interactions?state=all&address={}", number.replace('+', "%2B")))?.iter().rev()
         {
             messages.extend(api.list(&format!("/v1/interactions/{}/messages", conversation["id"].as_str()?))?);
         }
@@ -117,9 +117,7 @@ fn expect_messages(cluster: &Cluster, number: &str, field: &str, expected: &[&st
 }
 
 fn expect_alarm(cluster: &Cluster, text: &str) {
-    eventually(DEADLINE, text, || {
-        cluster.any_api().get("/v1/alarms").ok().filter(|alarms| alarms.text.contains(text))
-    });
+    eventually(DEADLINE, text, || cluster.any_api().get("/v1/alarms").ok().filter(|alarms| alarms.text.contains(text)));
 }
 
 fn texts(parts: &[Value]) -> Vec<&str> {

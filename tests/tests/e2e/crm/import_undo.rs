@@ -20,7 +20,8 @@ fn import_is_undone_by_the_command_it_prints() {
     import(&cluster, "customer import", "id,name,number\nC0,Ann,030 5550101\nC1,Bob,030 5550102\n");
     run(&cluster, "dnc add 0305550101");
     let rows: Vec<String> = (0..600).map(|n| format!("C{n},Wrong,040 555{n:04},{}", n != 1)).collect();
-    let (code, output) = import(&cluster, "customer import", &format!("id,name,number,do_not_call\n{}", rows.join("\n")));
+    let (code, output) =
+        import(&cluster, "customer import", &format!("id,name,number,do_not_call\n{}", rows.join("\n")));
     assert_eq!(code, 0, "{output}");
     let undo = output.lines().find_map(|line| line.strip_prefix("to undo this import: strowger ")).expect(&output);
     run(&cluster, "customer edit C1 name=Edited");

@@ -1,7 +1,7 @@
 //! Imports through the CLI, with the stored values read back.
 
-use strowger_tests::cluster::Cluster;
 use strowger_tests::binaries;
+use strowger_tests::cluster::Cluster;
 
 /// Imports `text` as `list.csv`, and returns the exit code and all output.
 pub(crate) fn import(cluster: &Cluster, command: &str, text: &str) -> (i32, String) {
@@ -41,7 +41,11 @@ fn dnc_import_stores_every_number_or_fails() {
         assert_eq!(import(&cluster, "dnc import --dry-run", text).0, exit, "{text}");
         assert_eq!(stored_values(&cluster, "dnc list", "number"), "");
         let (code, output) = import(&cluster, "dnc import", text);
-        assert_eq!((code, stored_values(&cluster, "dnc list", "number").as_str()), (exit, expected), "{text}\n{output}");
+        assert_eq!(
+            (code, stored_values(&cluster, "dnc list", "number").as_str()),
+            (exit, expected),
+            "{text}\n{output}"
+        );
         for number in expected.split(' ') {
             assert_eq!(cluster.command(&["dnc", "remove", number]).0, 0);
         }
@@ -72,9 +76,14 @@ fn customer_import_rejects_bad_rows_and_honours_the_dnc_flag() {
     let text =
         "Name,Phone,DoNotCall\n=1+1,030 5550101,true\nRoth,Ida,030 5550102,false\nBob,3.05E+08,\n=1+1,0305550101,\n";
     let (code, output) = import(&cluster, "customer import --dry-run", text);
-    assert!(code == 1 && output.contains("4 rows, 1 valid, 3 rejected") && output.contains("Phone -> number"), "{output}");
+    assert!(
+        code == 1 && output.contains("4 rows, 1 valid, 3 rejected") && output.contains("Phone -> number"),
+        "{output}"
+    );
     assert_eq!(
-        stored_values(&cluster, "customer list", "name") + &stored_values(&cluster, "dnc list", "number") + &rejected_rows(&cluster),
+        stored_values(&cluster, "customer list", "name")
+            + &stored_values(&cluster, "dnc list", "number")
+            + &rejected_rows(&cluster),
         ""
     );
 

@@ -15,10 +15,10 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::binaries::{repository, run};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::{repository, run};
 
 use self::client::{Client, LIBRARIES, Message};
 

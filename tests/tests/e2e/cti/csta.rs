@@ -236,7 +236,9 @@ fn consultation_keeps_its_call_ids_across_failover() {
     wait_for_tone(&phones[0].calls()[0], phones[2].tone_hz());
     let victim = cluster.holder(cluster.service(0));
     cluster.kill(victim);
-    eventually(DEADLINE, "the service address fails over", || (cluster.holder(cluster.service(0)) != victim).then_some(()));
+    eventually(DEADLINE, "the service address fails over", || {
+        (cluster.holder(cluster.service(0)) != victim).then_some(())
+    });
     let _ = client.stream.read_to_end(&mut Vec::new());
 
     let mut client = Client::monitoring(host, cluster.token(), "1004");
@@ -245,7 +247,10 @@ fn consultation_keeps_its_call_ids_across_failover() {
     client.expect_events("Transfered 1003 connected");
     wait_for_tone(&phones[1].calls()[0], phones[2].tone_hz());
     phones[2].calls()[0].hang_up();
-    assert_eq!(text(&client.expect_events("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"), "callID"), call);
+    assert_eq!(
+        text(&client.expect_events("ConnectionCleared 1005 connected, ConnectionCleared 1004 null"), "callID"),
+        call
+    );
 }
 
 /// An auto-answering phone at extension 100`number`.
@@ -288,7 +293,8 @@ fn consult(client: &mut Client, call: &str) -> String {
     let response =
         client.ok("ConsultationCall", &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")));
     client.expect_events("Held 1003 hold");
-    let events = client.expect_events("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
+    let events =
+        client.expect_events("Originated 1003 connected, Delivered 1005 connected, Established 1005 connected");
     assert_eq!(text(&events, "callID"), text(&response, "callID"));
     held_and_active(call, text(&response, "callID"))
 }

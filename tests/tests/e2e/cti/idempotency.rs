@@ -76,7 +76,11 @@ fn spawn_far_end(address: &str, should_answer: bool) -> Arc<Mutex<FarEnd>> {
                             .get(&request.call_id())
                             .is_some_and(|(first, ..)| first.branch() == request.branch()) => {}
                     Some("INVITE") => {
-                        state.calls.entry(request.user("To")).or_default().insert((request.call_id(), request.branch()));
+                        state
+                            .calls
+                            .entry(request.user("To"))
+                            .or_default()
+                            .insert((request.call_id(), request.branch()));
                         respond(&request, 180, from);
                         // As after a reliable 183 to the former owner, the 200 of a continued leg has no SDP.
                         if ringing.get(&request.call_id()).is_some_and(|(first, _)| first.body != request.body) {
@@ -115,7 +119,8 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
         "customer_first": customer.is_multiple_of(5)});
     let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
     let response = eventually(DEADLINE, "a node responds", || {
-        let response = nodes.next()?.post_with_key("/v1/commands", &to, &body).ok().filter(|response| response.status < 500);
+        let response =
+            nodes.next()?.post_with_key("/v1/commands", &to, &body).ok().filter(|response| response.status < 500);
         if response.is_none() {
             failed_at.get_or_insert_with(Instant::now);
         }

@@ -6,10 +6,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::{manual, binaries};
+use strowger_tests::standalone_host::{HOST_ADDRESS, StandaloneHost};
+use strowger_tests::{binaries, manual};
 
 use crate::failover::reinvite::assert_tone;
 

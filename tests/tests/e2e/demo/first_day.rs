@@ -12,8 +12,8 @@ use strowger_tests::terminal::Terminal;
 use strowger_tests::tone;
 
 use crate::crm::customers::wait_converged;
-use crate::failover::reinvite::{auto_answer, assert_tone};
-use crate::operations::alarms::{wait_for_alarm_cleared, wait_for_alarm};
+use crate::failover::reinvite::{assert_tone, auto_answer};
+use crate::operations::alarms::{wait_for_alarm, wait_for_alarm_cleared};
 
 const CARRIER_HZ: u32 = 620;
 const REPAIRS_HZ: u32 = 900;
@@ -290,8 +290,7 @@ fn emergency_call_preempts_newest_call(cluster: &Cluster, phone: &Phone, carrier
     let oldest = active_calls.first().expect("four calls");
     oldest.audio().clear_samples();
     assert_tone(oldest, CARRIER_HZ, "the oldest call");
-    let cdr =
-        eventually(DEADLINE, "the preempted call has a CDR", || find_row(cluster.api(2).cdrs()?, newest));
+    let cdr = eventually(DEADLINE, "the preempted call has a CDR", || find_row(cluster.api(2).cdrs()?, newest));
     assert_eq!(cdr["q850"], 8, "preemption: {cdr:#}");
     remaining().for_each(Call::hang_up);
     wait_for_idle(cluster);

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use strowger_tests::terminal::Terminal;
 
 use crate::desktop::shift::await_state;

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::netns_host::NetnsHost;
+use strowger_tests::binaries;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::clock::FakeClock;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 use crate::desktop::shift::wait_for_two_way_audio;
-use crate::operations::http_proxy::{Server, apply, enter_namespace, self_signed, shell, run_ok};
+use crate::operations::http_proxy::{Server, apply, enter_namespace, run_ok, self_signed, shell};
 
 const WEB: &str = "\n[web]\nname = \"pbx.example.com\"\n";
 

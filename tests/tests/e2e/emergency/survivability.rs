@@ -71,7 +71,8 @@ fn emergency_call_and_callback_work_without_quorum() {
     node1_addresses.retain(|address| cluster.holder(*address) == 1);
     cluster.kill(2);
     await_alarm(&cluster, 1, "SW0605");
-    let status = |from: &Phone, to| from.call(node1_addresses[0], to).ended(DEADLINE).expect("the call is rejected").status;
+    let status =
+        |from: &Phone, to| from.call(node1_addresses[0], to).ended(DEADLINE).expect("the call is rejected").status;
     assert_eq!(status(&psap, "4008"), Some(503), "no callback is expected yet");
     let impostor = Phone::new([127, 0, 0, 83].into(), "1002", "wrong", 500);
     assert_eq!(status(&impostor, "112"), Some(401));
@@ -91,7 +92,9 @@ fn emergency_call_and_callback_work_without_quorum() {
         (phone.incoming(before, DEADLINE).expect("the callback rings"), callback)
     });
     let callbacks: Vec<(Call, Call)> = callbacks.collect();
-    eventually(DEADLINE, "REGISTER is answered", || phone.register(node1_addresses[0], 600).filter(|status| *status == 200));
+    eventually(DEADLINE, "REGISTER is answered", || {
+        phone.register(node1_addresses[0], 600).filter(|status| *status == 200)
+    });
     cluster.restart_without_waiting(2);
     cluster.restart_without_waiting(3);
     assert_eq!(committed_cdrs(&cluster, 1), ["112 answered"]);

@@ -9,7 +9,7 @@ use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 const ENTITIES: [(&str, &str); 4] = [("trunk", "telco"), ("queue", "main"), ("agent", "amy"), ("agent", "bob")];
 
@@ -150,7 +150,10 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
     for node in 1..=3 {
         assert_eq!(centre.alarm("SW0634"), None);
         let address = (0..6).map(|index| cluster.service(index)).find(|address| cluster.holder(*address) == node);
-        phone.call(address.expect("each node holds two addresses"), "030123450").ended(DEADLINE).expect("the call is rejected");
+        phone
+            .call(address.expect("each node holds two addresses"), "030123450")
+            .ended(DEADLINE)
+            .expect("the call is rejected");
     }
     assert_eq!(eventually(DEADLINE, "three rejections", || centre.alarm("SW0634"))["count"], 1);
 

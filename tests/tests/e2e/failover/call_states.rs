@@ -10,11 +10,11 @@ use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::process::use_production_leases;
 use strowger_tests::sipp::Sipp;
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 fn loopback(last_octet: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last_octet])
@@ -387,7 +387,8 @@ fn phone_whose_answer_was_lost_is_not_treated_as_busy() {
     second_ring.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     for (leg, hz) in [(&call, 620), (&second_ring, 440)] {
-        leg.wait(DEADLINE, |_| leg.audio().detects_tone(hz)).unwrap_or_else(|| panic!("no {hz} Hz tone: {:?}", leg.view()));
+        leg.wait(DEADLINE, |_| leg.audio().detects_tone(hz))
+            .unwrap_or_else(|| panic!("no {hz} Hz tone: {:?}", leg.view()));
     }
     call.hang_up();
     second_ring.ended(DEADLINE).expect("the callee receives a BYE");

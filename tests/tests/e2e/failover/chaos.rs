@@ -10,9 +10,9 @@
 
 pub mod checks;
 mod clients;
-mod node_down;
 mod faults;
 pub mod load;
+mod node_down;
 mod readers;
 mod site_changes;
 mod soak;
@@ -21,16 +21,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords};
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords};
 use strowger_tests::netns_cluster::{NetnsCluster, service};
-use strowger_tests::rng::SeededRng;
 use strowger_tests::network::lock_full_load;
+use strowger_tests::rng::SeededRng;
 
 use self::checks::Checks;
 use self::clients::Clients;
-use self::node_down::NodeDownChecker;
-use self::faults::{FaultClass, Expected, Fault};
+use self::faults::{Expected, Fault, FaultClass};
 use self::load::Load;
+use self::node_down::NodeDownChecker;
 use self::readers::Readers;
 
 /// The parameters of a run.

@@ -8,12 +8,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::latency;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip};
+use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::phone::message::response_to;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -181,7 +181,9 @@ fn tls_caller_behind_nat_has_audio_after_failover() {
     cluster.kill(victim);
     eventually(DEADLINE, "the address fails over", || (holder(&cluster, 1) != victim).then_some(()));
     let before = nat_phone.tone_windows(620);
-    eventually(DEADLINE, "the caller still receives audio", || (nat_phone.tone_windows(620) >= before + 10).then_some(()));
+    eventually(DEADLINE, "the caller still receives audio", || {
+        (nat_phone.tone_windows(620) >= before + 10).then_some(())
+    });
     call.audio().clear_samples();
     assert_tone(&call, 440, "audio from the caller after the failover");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -199,7 +201,9 @@ fn calls_through_nat_and_carrier_firewall_survive_failover() {
     let home = NetnsHost::behind_nat(phone_ip()).expect("a network behind a NAT");
     let carrier = NetnsHost::behind_firewall(CARRIER, floating(index).ip()).expect("a host behind a firewall");
 
-    println!("a phone behind NAT has calls with a public phone, and with a carrier that accepts only one source address");
+    println!(
+        "a phone behind NAT has calls with a public phone, and with a carrier that accepts only one source address"
+    );
     let answer = Policy::Answer { after: Duration::ZERO, talk_time: None };
     let (nat_phone, carrier_phone) = (
         home.enter(|| Phone::new(home.address(), "1005", &secret("1005"), 440)),

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use strowger_tests::netns_cluster::site::{passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::binaries::ip;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::netns_cluster::site::{passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::ip;
 
-use crate::desktop::shift::{await_state, wait_for_two_way_audio, start_softphone};
-use crate::failover::reinvite::{auto_answer, assert_tone, phone, site};
+use crate::desktop::shift::{await_state, start_softphone, wait_for_two_way_audio};
+use crate::failover::reinvite::{assert_tone, auto_answer, phone, site};
 use crate::failover::unresponsive_phones::assert_one_cdr;
 
 const DETECTION_MAX: Duration = Duration::from_secs(5);

@@ -3,9 +3,9 @@
 
 mod hold;
 mod menu;
-mod transfer;
 mod multi_party;
 mod site;
+mod transfer;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -13,9 +13,9 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
 use strowger_tests::netns_cluster::site::{FailoverMode, passwords, secret};
 use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, service};
-use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -345,7 +345,13 @@ const CASES: [Case; 18] = [
             let callee = fixture.phone("1093", OTHER_HZ);
             let call = caller.call(fixture.victim_address, "1092");
             callee.incoming(0, DEADLINE).expect("the forwarding target rings");
-            CallSetup { phones: vec![caller, callee], calls: vec![call], pending_request: None, callback: None, connected_at: None }
+            CallSetup {
+                phones: vec![caller, callee],
+                calls: vec![call],
+                pending_request: None,
+                callback: None,
+                connected_at: None,
+            }
         },
         after_kill: noop,
         verify: |_, setup| Some(answer_second_ring(setup)),
@@ -483,7 +489,13 @@ impl Fixture {
         let agent = self.phone(agent, OTHER_HZ);
         let call = caller.call(self.victim_address, to);
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        CallSetup { phones: vec![caller, agent], calls: vec![call], pending_request: None, callback: None, connected_at: None }
+        CallSetup {
+            phones: vec![caller, agent],
+            calls: vec![call],
+            pending_request: None,
+            callback: None,
+            connected_at: None,
+        }
     }
 
     /// A caller requests a callback by DTMF, and the victim starts placing it. Any node may place a callback, so it is
@@ -720,7 +732,9 @@ fn run_matrix(mode: FailoverMode) {
     for ((case, setup), pair) in cases().zip(&setups).zip(&pairs) {
         fixture.check_cdrs(case, setup, pair.as_ref());
     }
-    eventually(LONG_TIMEOUT, "no calls remain", || fixture.cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
+    eventually(LONG_TIMEOUT, "no calls remain", || {
+        fixture.cluster.any_api().list("/v1/calls")?.is_empty().then_some(())
+    });
     fixture.check_stats();
     assert!(fixture.cluster.panics().is_empty(), "{:#?}", fixture.cluster.panics());
 }

@@ -1,6 +1,7 @@
 //! Calls that survive the failure of their node.
 
 mod actors;
+mod call_states;
 pub(crate) mod chaos;
 mod floating_addresses;
 mod leg_recovery;
@@ -10,6 +11,5 @@ pub(crate) mod node_kill;
 mod power_loss;
 mod reconnect;
 pub(crate) mod reinvite;
-mod call_states;
 mod two_sites;
 mod unresponsive_phones;

@@ -4,14 +4,14 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
+use strowger_tests::binaries::ip;
 use strowger_tests::cluster::node_number;
 use strowger_tests::name_server::NameServer;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::ip;
 
 const CARRIER: u8 = 1;
 const PHONES: u8 = 2;
@@ -233,7 +233,8 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
         cluster.run(node);
     }
     let site = |hosts: &[u8]| {
-        let all = (21..=23).map(|host| sip_address(PHONES, host)).chain(hosts.iter().map(|host| sip_address(CARRIER, *host)));
+        let all =
+            (21..=23).map(|host| sip_address(PHONES, host)).chain(hosts.iter().map(|host| sip_address(CARRIER, *host)));
         Site::new(FailoverMode::Address, all).append(&trunk("sbc.telco.test", ""))
     };
     let doctor_warns =

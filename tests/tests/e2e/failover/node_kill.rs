@@ -135,8 +135,10 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     }
     let pairs: Vec<Pair> = (1..=3).map(|n| connect_pair(cluster, &address_holders, u64::from(n), n)).collect();
     // Sequentially, so that the queue order matches this list.
-    let callers: Vec<QueuedCaller> =
-        (0..2).flat_map(|n| (1..=3).map(move |node| (node, n))).map(|(node, n)| queue_caller(&address_holders, node, n)).collect();
+    let callers: Vec<QueuedCaller> = (0..2)
+        .flat_map(|n| (1..=3).map(move |node| (node, n)))
+        .map(|(node, n)| queue_caller(&address_holders, node, n))
+        .collect();
     let numbers: Vec<String> = callers.iter().map(|caller| caller.number.clone()).collect();
     let survivor_api = cluster.api(if victim == 1 { 2 } else { 1 });
     eventually(DEADLINE, "all callers wait in order", || {

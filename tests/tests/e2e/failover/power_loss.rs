@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::concurrent_calls::ConcurrentCalls;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
 use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 const DEVICE_PORT: u16 = 6_060;
 /// A pause of this length must not get a node declared down.
@@ -53,7 +53,8 @@ fn calls_fail_over_immediately_on_power_loss() {
                 let mut sources = leg.audio().counts().by_source_ip.into_keys();
                 sources.any(|source| source != service(victim).ip())
             };
-            leg.wait(DEADLINE, has_new_source).unwrap_or_else(|| panic!("no audio from another node: {:?}", leg.view()));
+            leg.wait(DEADLINE, has_new_source)
+                .unwrap_or_else(|| panic!("no audio from another node: {:?}", leg.view()));
         }
         let gaps = calls.gaps();
         println!(
@@ -94,7 +95,9 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         let (down, up) = ("declaring a node down", "this node is up");
         let before = [down, up].map(|message| cluster.log_count(message));
         cluster.block_cluster_port(victim);
-        eventually(DEADLINE, "the node rejoins behind the firewall", || (cluster.log_count(up) > before[1]).then_some(()));
+        eventually(DEADLINE, "the node rejoins behind the firewall", || {
+            (cluster.log_count(up) > before[1]).then_some(())
+        });
         cluster.wait_for_addresses();
         cluster.unblock_cluster_port(victim);
         calls.hang_up_all();

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
+use strowger_tests::concurrent_calls::ConcurrentCalls;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, phone_ip, service};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// The port of the device that answers all calls to extensions 3001 and up.
 const DEVICE_PORT: u16 = 6_060;
@@ -184,15 +184,16 @@ fn callee_keeps_audio_after_its_registrar_node_dies() {
     let survivor = cluster.leader();
     let victim = survivor % 3 + 1;
     let caller = phone(service(survivor), "1007", 440);
-    let [(callee, caller_leg, callee_leg), (silent_phone, silent_caller_leg, silent_callee_leg)] = ["1008", "1009"].map(|user| {
-        let callee = phone(service(victim), user, 620);
-        auto_answer(&callee);
-        let call = caller.call(service(survivor), user);
-        assert!(call.answered(DEADLINE), "{:?}", call.view());
-        assert_tone(&call, 620, "audio to the caller");
-        let leg = callee.incoming(0, DEADLINE).expect("the callee received the call");
-        (callee, call, leg)
-    });
+    let [(callee, caller_leg, callee_leg), (silent_phone, silent_caller_leg, silent_callee_leg)] = ["1008", "1009"]
+        .map(|user| {
+            let callee = phone(service(victim), user, 620);
+            auto_answer(&callee);
+            let call = caller.call(service(survivor), user);
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
+            assert_tone(&call, 620, "audio to the caller");
+            let leg = callee.incoming(0, DEADLINE).expect("the callee received the call");
+            (callee, call, leg)
+        });
     // Like a phone behind NAT, it ignores requests from another address.
     silent_phone.set_policy(Policy::Silent);
     cluster.kill(victim);

@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use strowger_tests::cluster::node_number;
 use strowger_tests::netns_cluster::site::passwords;
 use strowger_tests::netns_cluster::{NetnsCluster, service};
-use strowger_tests::cluster::node_number;
-use strowger_tests::phone::{Call, ReinvitePolicy, Phone};
+use strowger_tests::phone::{Call, Phone, ReinvitePolicy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone, phone, site};
+use crate::failover::reinvite::{assert_tone, auto_answer, phone, site};
 
 /// How long a slow phone takes to answer a re-INVITE: longer than failure detection, but shorter than the redial
 /// timeout.
@@ -38,7 +38,12 @@ impl ConnectedCall {
     }
 
     /// Connects a call through the victim to the phone at `number`, which handles re-INVITEs according to `policy`.
-    fn establish(caller: &Phone, [victim_address, survivor_address]: [SocketAddr; 2], number: &str, policy: ReinvitePolicy) -> Self {
+    fn establish(
+        caller: &Phone,
+        [victim_address, survivor_address]: [SocketAddr; 2],
+        number: &str,
+        policy: ReinvitePolicy,
+    ) -> Self {
         let callee = phone(survivor_address, number, 620);
         auto_answer(&callee);
         callee.set_reinvite_policy(policy);
@@ -78,7 +83,8 @@ fn rejected_reinvite_is_retried_redialled_or_ends_the_call() {
         ("1005", ReinvitePolicy::Reject(488, 1)),
         ("1006", ReinvitePolicy::Reject(481, 1)),
     ];
-    let calls = policies.map(|(number, policy)| ConnectedCall::establish(&caller, [victim_address, survivor_address], number, policy));
+    let calls = policies
+        .map(|(number, policy)| ConnectedCall::establish(&caller, [victim_address, survivor_address], number, policy));
 
     println!("node {victim} is killed; its address cannot move");
     for leg in calls.iter().flat_map(|call| &call.legs) {
@@ -107,7 +113,11 @@ fn rejected_reinvite_is_retried_redialled_or_ends_the_call() {
         }
         let reinvites = call.phone.reinvite_count();
         assert!(reinvites > rejections, "{}: {reinvites} re-INVITEs", call.number);
-        println!("{} received {reinvites} re-INVITEs and has audio again after {} ms", call.number, killed_at.elapsed().as_millis());
+        println!(
+            "{} received {reinvites} re-INVITEs and has audio again after {} ms",
+            call.number,
+            killed_at.elapsed().as_millis()
+        );
     }
     assert_eq!(glare.legs[1].hold(), Some(200), "hold works");
     assert_eq!(glare.legs[1].resume(), Some(200), "resume works");

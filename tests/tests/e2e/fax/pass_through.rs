@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::phone::{Call, ReinvitePolicy, Phone};
+use strowger_tests::phone::{Call, Phone, ReinvitePolicy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 use crate::media::g722::{assert_tone_and_codec, wait_for_codecs};
 
 /// Datagrams that each side sends per round.

@@ -8,16 +8,16 @@ use std::process::Command;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use strowger_tests::binaries;
 use strowger_tests::bot::{Bot, incoming};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
-use crate::operations::http_proxy::{Server, apply, enter_namespace, self_signed, run_ok};
+use crate::operations::http_proxy::{Server, apply, enter_namespace, run_ok, self_signed};
 
 const CALLER_HZ: u32 = 440;
 const AGENT_HZ: u32 = 700;
@@ -190,7 +190,8 @@ fn bot_hands_over_with_data_and_stream_pauses_with_recording() {
 fn bot_failure_routes_caller_to_fallback() {
     let fixture = Fixture::start(1, &[]);
     fixture.configure(&format!("url = 'ws://SERVER'\n{LONG_TIMEOUTS}"));
-    for (result, destination) in [("failed", "queue:fallback"), ("completed", "hang_up"), ("queue:main", "queue:main")] {
+    for (result, destination) in [("failed", "queue:fallback"), ("completed", "hang_up"), ("queue:main", "queue:main")]
+    {
         let trace: Value =
             serde_json::from_str(&fixture.run(&format!("flow test front --bot {result} --output json"))).expect("JSON");
         assert_eq!(trace["ends"], destination);

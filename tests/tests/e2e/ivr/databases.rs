@@ -10,7 +10,7 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::{manual, binaries, tone};
+use strowger_tests::{binaries, manual, tone};
 
 /// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -174,7 +174,12 @@ impl Drop for SqlConnector {
 
 /// Calls `number`, enters `digits`, and expects the queue with this music; with `expects_speech`, a TTS announcement
 /// first.
-fn run_call((cluster, caller): (&Cluster, &Phone), (number, digits): (&str, &str), expects_speech: bool, music_hz: u32) {
+fn run_call(
+    (cluster, caller): (&Cluster, &Phone),
+    (number, digits): (&str, &str),
+    expects_speech: bool,
+    music_hz: u32,
+) {
     let call = caller.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let assert_tone = |hz: u32| {

@@ -17,7 +17,8 @@ const CALLERS: usize = 200;
 const CALL_INTERVAL: Duration = Duration::from_millis(20);
 /// Each caller's DTMF input, by seconds since answer: English, then three order enquiries with the customer number. A
 /// prompt lasts several seconds, so most of these digits interrupt one.
-const DTMF_SCRIPT: [(u64, &str); 7] = [(4, "1"), (9, "1"), (14, "1234"), (25, "1"), (30, "1234"), (41, "1"), (46, "1234")];
+const DTMF_SCRIPT: [(u64, &str); 7] =
+    [(4, "1"), (9, "1"), (14, "1234"), (25, "1"), (30, "1234"), (41, "1"), (46, "1234")];
 /// The caller hangs up after this many seconds.
 const CALL_SECS: u64 = 58;
 /// Prompts per call: the two menus, and for each order an input prompt, two replies and a menu.

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use strowger_tests::affinity::AffinityGuard;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::affinity::AffinityGuard;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::phone::Phone;
 use strowger_tests::sipp::{ResponseTime, Running, Sipp};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 /// The first half of the extensions calls the second half.
 const EXTENSIONS: usize = 1_000;
@@ -80,7 +80,8 @@ fn start_callees(server: SocketAddr) -> Running {
 /// Calls per second that were answered in time.
 fn goodput(responses: &[ResponseTime], within: Duration) -> f64 {
     let last_ms = within.as_secs_f64() * 1_000.0;
-    let good = responses.iter().filter(|response| response.at_ms <= last_ms && response.duration_ms <= ANSWER_TIME_MAX_MS);
+    let good =
+        responses.iter().filter(|response| response.at_ms <= last_ms && response.duration_ms <= ANSWER_TIME_MAX_MS);
     let good = u32::try_from(good.count()).expect("fits in u32");
     f64::from(good) / within.as_secs_f64()
 }

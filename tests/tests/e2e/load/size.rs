@@ -4,8 +4,8 @@
 //! A run fails if anything is lost or leaked. It does not check latencies, which depend on the machine that the phones
 //! share with the nodes. All sizes can be set in the environment.
 
-mod sipp_pool;
 mod nodes;
+mod sipp_pool;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
@@ -13,13 +13,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::cluster::Cluster;
 use strowger_tests::call_load::{CallLoad, Pair};
+use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Login;
 use strowger_tests::sipp::{Sipp, authentication};
 
-use self::sipp_pool::SippPool;
 use self::nodes::Nodes;
+use self::sipp_pool::SippPool;
 
 const PHASES: u32 = 10;
 /// The static device that answers new calls and all agents' calls.

@@ -3,10 +3,10 @@
 
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
-use strowger_tests::phone::{Call, ReinvitePolicy, Phone};
+use strowger_tests::phone::{Call, Phone, ReinvitePolicy};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 /// The number of packets inspected.
 const PACKETS: u64 = 10;
@@ -16,7 +16,8 @@ pub(crate) fn assert_tone_and_codec(call: &Call, hz: u32, g722: bool, label: &st
     call.audio().clear_samples();
     assert_tone(call, hz, label);
     call.audio().reset();
-    let counts = eventually(DEADLINE, label, || Some(call.audio().counts()).filter(|counts| counts.received >= PACKETS));
+    let counts =
+        eventually(DEADLINE, label, || Some(call.audio().counts()).filter(|counts| counts.received >= PACKETS));
     let expected = if g722 { counts.received } else { 0 };
     assert_eq!(counts.g722_packets, expected, "{label}: {counts:?}");
 }

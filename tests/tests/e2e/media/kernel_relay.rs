@@ -5,11 +5,11 @@
 use std::net::SocketAddr;
 
 use strowger_tests::agent_calls::quantile;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::concurrent_calls::ConcurrentCalls;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
 use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, service};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 
 const DEVICE_PORT: u16 = 6_060;
 const CALLS: usize = 6;

@@ -8,8 +8,8 @@ use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
-use crate::operations::alarms::{wait_for_alarm_cleared, wait_for_alarm};
+use crate::failover::reinvite::{assert_tone, auto_answer};
+use crate::operations::alarms::{wait_for_alarm, wait_for_alarm_cleared};
 
 /// The documented detection time is three seconds. A loaded test machine may take longer, but more than this is a bug.
 const DETECTION_MAX: Duration = Duration::from_secs(6);

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::phone::message::{Message, audio_stream, audio_sdp};
+use strowger_tests::phone::message::{Message, audio_sdp, audio_stream};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, poll_until};
 

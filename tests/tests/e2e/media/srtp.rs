@@ -8,7 +8,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 /// Starts a cluster with optional SRTP for extensions, and an additional IPv6 service address.
 fn start() -> Cluster {

@@ -35,7 +35,9 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     await_event(&cluster, "alarm.raised", NODE_DOWN);
     assert_eq!(cluster.command(&["alarm", "acknowledge", NODE_DOWN]).0, 0);
     await_event(&cluster, "alarm.acknowledged", NODE_DOWN);
-    eventually(DEADLINE, "the acknowledgement is replicated", || acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin")));
+    eventually(DEADLINE, "the acknowledgement is replicated", || {
+        acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin"))
+    });
 
     cluster.kill(2);
     eventually(DEADLINE, "e-mail without quorum", || {

@@ -5,10 +5,10 @@ use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
+use strowger_tests::binaries::{run, strowgerd};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::binaries::{run, strowgerd};
 use strowger_tests::torture;
 
 /// Asserts that the command failed with exit code `code` and printed an `SW` error code.

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
-use strowger_tests::clock::FakeClock;
-use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
-use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::binaries;
+use strowger_tests::clock::FakeClock;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::standalone_host::{HOST_ADDRESS, StandaloneHost};
 
 const FORTY_DAYS_H: usize = 40 * 24;
 
@@ -59,13 +59,15 @@ fn certificate_renewal_keeps_open_connections() {
         .stdout(Stdio::null())
         .spawn()
         .expect("the CLI starts");
-    let established =
-        eventually(DEADLINE, "a client is connected", || Some(connections(&host)).filter(|established| !established.is_empty()));
+    let established = eventually(DEADLINE, "a client is connected", || {
+        Some(connections(&host)).filter(|established| !established.is_empty())
+    });
 
     clock.jump(daemon, FORTY_DAYS_H);
     let later = clock.set_to(clock.now().plus(40 * 86_400));
-    let second =
-        eventually(DEADLINE, "the certificate is renewed", || certificate_expiry(&host, Some(&later)).filter(|expiry| *expiry != first));
+    let second = eventually(DEADLINE, "the certificate is renewed", || {
+        certificate_expiry(&host, Some(&later)).filter(|expiry| *expiry != first)
+    });
     println!("forty days later it expires at {second}");
     assert!(second > first);
     let still_open = connections(&host);

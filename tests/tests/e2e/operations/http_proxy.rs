@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
 use nix::sched::{CloneFlags, unshare};
+use strowger_tests::binaries::{self, ip};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::{self, ip};
 
 /// A server process, killed when dropped.
 pub(crate) struct Server(Child, PathBuf);

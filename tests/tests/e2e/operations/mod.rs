@@ -6,7 +6,7 @@ mod bad_input;
 mod certificate_renewal;
 mod day_two;
 pub(crate) mod http_proxy;
-mod operator_errors;
 mod monitoring;
+mod operator_errors;
 pub(crate) mod provider_faults;
 mod routine;

@@ -6,12 +6,12 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::manual;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
-use strowger_tests::deb_package::DebPackage;
 
 /// Prometheus listen address.
 const PROMETHEUS: &str = "127.0.0.90:9090";

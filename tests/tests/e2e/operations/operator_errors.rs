@@ -10,13 +10,13 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::machine::Disk;
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
-use strowger_tests::netns_cluster::{NetnsCluster, floating, phone_ip, nth_phone_ip, service};
 use strowger_tests::latency;
-use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
+use strowger_tests::netns_cluster::machine::Disk;
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
+use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip, phone_ip, service};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::standalone_host::{HOST_ADDRESS, StandaloneHost};
 
 /// An error must be reported within this time.
 const REPORT_DEADLINE: Duration = Duration::from_secs(5);
@@ -51,7 +51,9 @@ fn wait_for_alarm(cluster: &NetnsCluster, node: u8, code: &str) -> String {
 
 fn registered_phone(address_index: u8, user: &str) -> Phone {
     let phone = Phone::new(phone_ip(), user, &secret(user), 440);
-    eventually(DEADLINE, "the phone is registered", || (phone.register(floating(address_index), 600) == Some(200)).then_some(()));
+    eventually(DEADLINE, "the phone is registered", || {
+        (phone.register(floating(address_index), 600) == Some(200)).then_some(())
+    });
     phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     phone
 }
@@ -120,7 +122,9 @@ fn unprivileged_node_releases_its_addresses_and_reports_why() {
     latency::measure(REPORT_DEADLINE, "the other nodes hold every address", || {
         let held = (1..=3).all(|address_index| {
             let holder = holder(&cluster, other, address_index);
-            holder.is_some_and(|holder| holder != victim && cluster.addresses(holder).contains(&floating(address_index).ip()))
+            holder.is_some_and(|holder| {
+                holder != victim && cluster.addresses(holder).contains(&floating(address_index).ip())
+            })
         });
         held.then_some(())
     });

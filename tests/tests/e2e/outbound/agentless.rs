@@ -8,7 +8,7 @@ use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
     let (code, out, error) = cluster.command(&[arguments, &["--json"][..]].concat());

@@ -9,8 +9,8 @@ use strowger_media::Clip;
 use strowger_media::amd::{AmdDetector, AmdPhase, AmdResult};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::deb_package::DebPackage;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::outbound::agentless::{run, wait_for_task};
 

@@ -14,7 +14,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::RtpPump;
 use strowger_tests::sipp::Sipp;
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 const CARRIER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 52)), 5_070);
 const AGENT_HZ: u32 = 440;
@@ -90,7 +90,9 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let inbound = caller.call(cluster.service(1), "4008");
     abandoned.ended(DEADLINE).expect("the confirmation ends the call");
     served.hang_up();
-    wait_for_campaign(&cluster, "the agents are blended to inbound", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
+    wait_for_campaign(&cluster, "the agents are blended to inbound", |campaign| {
+        campaign["blended"] == true && campaign["dialling"] == 0
+    });
     inbound.hang_up();
     let report = cluster.command_list(&["campaign", "compliance", "offer"]).remove(0);
     assert_eq!([&report["dialled"], &report["abandoned"], &report["messages"]], [11, 1, 1], "{report}");

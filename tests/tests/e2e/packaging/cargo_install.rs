@@ -4,13 +4,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use strowger_tests::netns_cluster::site::{Site, FailoverMode, passwords, secret};
+use strowger_tests::binaries::repository;
 use strowger_tests::daemon::Daemon;
 use strowger_tests::manual::{blocks, page};
+use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::repository;
 
 use crate::operations::http_proxy::run_ok;
 
@@ -84,7 +84,8 @@ fn place_call(root: &Path) {
     let incoming = callee.incoming(0, DEADLINE).expect("the phone rings");
     incoming.answer();
     eventually(DEADLINE, "two-way audio", || {
-        (outgoing.audio().detects_tone(callee.tone_hz()) && incoming.audio().detects_tone(caller.tone_hz())).then_some(())
+        (outgoing.audio().detects_tone(callee.tone_hz()) && incoming.audio().detects_tone(caller.tone_hz()))
+            .then_some(())
     });
     outgoing.hang_up();
     let cdr = eventually(DEADLINE, "the CDR", || node.api().cdrs()?.pop());

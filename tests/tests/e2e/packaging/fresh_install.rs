@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::netns_host::NetnsHost;
+use strowger_tests::binaries;
 use strowger_tests::machines::{Lan, Machine, address};
 use strowger_tests::manual::{blocks, page};
+use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::binaries;
 
 /// Time limit from package installation to inbound and outbound calls.
 const INSTALL_TIME_LIMIT: Duration = Duration::from_secs(600);

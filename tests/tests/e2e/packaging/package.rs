@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use strowger_tests::binaries::{self, repository, run};
 use strowger_tests::cluster::parse_ready;
 use strowger_tests::daemon::Daemon;
-use strowger_tests::standalone_host::{StandaloneHost, HOST_ADDRESS};
 use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::{self, repository, run};
+use strowger_tests::standalone_host::{HOST_ADDRESS, StandaloneHost};
 
 /// The directory for daily backups.
 const BACKUP_DIR: &str = "/var/backups/strowger";

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use strowger_tests::poll::poll_until;
 use strowger_tests::binaries::{repository, run};
+use strowger_tests::poll::poll_until;
 
 fn setup(arguments: &[&str]) -> Command {
     let mut command = Command::new(repository().join("packaging/setup.sh"));

@@ -7,7 +7,7 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     let address = "127.0.0.75".parse().expect("an address");
@@ -150,7 +150,9 @@ fn pickup_takes_over_ringing_and_established_calls() {
     let caller = phone(&cluster, "1011", 440);
     let callee = phone(&cluster, "1002", 620);
     let colleague = phone(&cluster, "1003", 880);
-    for (round, (code, pickup_server)) in [("*8", server), ("*81002", other_server), ("", other_server)].into_iter().enumerate() {
+    for (round, (code, pickup_server)) in
+        [("*8", server), ("*81002", other_server), ("", other_server)].into_iter().enumerate()
+    {
         let call = caller.call(server, "1002");
         let ringing = callee.incoming(round, DEADLINE).expect("the callee rings");
         // Pickup is refused until the call has rung for a second.

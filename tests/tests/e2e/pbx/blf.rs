@@ -73,7 +73,12 @@ fn blf_tracks_an_extension_through_a_call() {
     let call = caller.call(server, "1004");
     let ringing = watcher.wait_for_state(BlfState::Ringing, DEADLINE).expect("BLF shows ringing");
     let dialog_attribute = |name| attribute(&ringing.message.body, name).expect("dialog-info identifies the call");
-    let dialog = format!("{};to-tag={};from-tag={}", dialog_attribute("call-id"), dialog_attribute("local-tag"), dialog_attribute("remote-tag"));
+    let dialog = format!(
+        "{};to-tag={};from-tag={}",
+        dialog_attribute("call-id"),
+        dialog_attribute("local-tag"),
+        dialog_attribute("remote-tag")
+    );
     let picker = phone(&cluster, "1005", server);
     // Pickup is refused until the call has rung for a second.
     let pickup = eventually(DEADLINE, "the call is picked up", || {

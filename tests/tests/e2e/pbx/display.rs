@@ -39,7 +39,8 @@ fn display_names_are_sent_and_updated_on_transfer() {
     assert_eq!(incoming.refer("1003"), Some(202));
     let transferred = target.incoming(0, DEADLINE).expect("the target rings");
     assert_eq!(peer_header(&transferred, "From"), "\"陈晓明\" <sip:1001");
-    let connected_party = eventually(DEADLINE, "the caller gets a connected party update", || call.view().connected_party);
+    let connected_party =
+        eventually(DEADLINE, "the caller gets a connected party update", || call.view().connected_party);
     assert!(connected_party.starts_with("\"Cy Wu\" <sip:1003@"), "{connected_party}");
     call.hang_up();
     transferred.ended(DEADLINE).expect("the target is disconnected");

@@ -6,7 +6,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::pbx::forwarding::{dial_feature_code, run_cli, phone, assert_two_way_audio};
+use crate::pbx::forwarding::{assert_two_way_audio, dial_feature_code, phone, run_cli};
 
 const SITE: &str = r#"
 [[trunk]]

@@ -186,7 +186,8 @@ fn hours_change_on_time_across_leader_failover() {
             if day == "thu" { today.clone() } else { all_day.clone() }
         }
     };
-    let hours = weekly_hours("office", spans_for.clone()(format!("{minute}-24:00"))) + &weekly_hours("early", spans_for(format!("00:00-{minute}")));
+    let hours = weekly_hours("office", spans_for.clone()(format!("{minute}-24:00")))
+        + &weekly_hours("early", spans_for(format!("00:00-{minute}")));
     apply(&cluster, &write_site(&cluster.site_dir(), "timed.toml", extra_number, &hours));
 
     for (name, state) in [("office", "closed"), ("early", "open")] {
@@ -262,8 +263,9 @@ fn holiday_applies_after_long_cluster_downtime() {
     let environment = environment.each_ref().map(|(name, value)| (name.as_str(), value.as_str()));
     cluster.restart_all_with(&environment);
     let started = Instant::now();
-    let row =
-        eventually(DEADLINE, "the holiday applies", || find_hours(&cluster, "office").filter(|row| row["state"] == "closed"));
+    let row = eventually(DEADLINE, "the holiday applies", || {
+        find_hours(&cluster, "office").filter(|row| row["state"] == "closed")
+    });
     println!("holiday applied {} ms after the last node was ready", started.elapsed().as_millis());
     let next = row["next_change_at"].as_str().unwrap_or_default();
     let midnight = holiday_time.plus(15 * 3_600);

@@ -57,7 +57,9 @@ fn baresip_blind_transfers_a_call() {
     }
     caller.dial(&format!("sip:1004@{}", server.ip()));
     assert!(callee.wait_for("CALL_ESTABLISHED", DEADLINE));
-    eventually(DEADLINE, "two-way audio", || (caller.tone_windows(620) >= 5 && callee.tone_windows(440) >= 5).then_some(()));
+    eventually(DEADLINE, "two-way audio", || {
+        (caller.tone_windows(620) >= 5 && callee.tone_windows(440) >= 5).then_some(())
+    });
     // 1006 is not registered, so the transfer fails and the original call resumes.
     callee.command("transfer", &format!("sip:1006@{}", server.ip()));
     assert!(callee.wait_for("TRANSFER_FAILED", DEADLINE), "{:?}", callee.events());

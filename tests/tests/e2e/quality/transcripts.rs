@@ -84,7 +84,11 @@ fn respond(mut stream: &TcpStream) -> io::Result<()> {
     let pcm: Vec<i16> = body[wav + 44..].chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
     let texts = [(440, "Cancel card 4111 1111 1111 1111"), (620, "我来办理退款"), (GREETING_HZ, "Where is it?")];
     let best_match = texts.into_iter().max_by_key(|(hz, _)| tone::tone_windows(&pcm, 8_000, *hz));
-    write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}", json!({ "text": best_match.map(|(_, text)| text) }))
+    write!(
+        stream,
+        "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{}",
+        json!({ "text": best_match.map(|(_, text)| text) })
+    )
 }
 
 fn transcript(cluster: &Cluster, id: &Value) -> Option<String> {

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::tone::{self, RATE};
 
 /// Replication starts a few seconds after a call ends, and is slow.
@@ -156,9 +156,9 @@ fn recording_survives_failover_as_one_file() {
     assert_eq!(list[0]["id"], *id);
     let mut events = (1..=3).flat_map(|node| cluster.log(node));
     assert!(
-        events.any(
-            |event| event["fields"]["message"] == "calls failed over to this node" && event["fields"]["bridged"] == 1
-        ),
+        events
+            .any(|event| event["fields"]["message"] == "calls failed over to this node"
+                && event["fields"]["bridged"] == 1),
         "fast resume covers recorded calls"
     );
     // The last audio is written shortly after the call ends.
@@ -204,7 +204,11 @@ fn recording_pause_holds_across_failover() {
     for is_paused_first in [true, false] {
         let mut cluster = Cluster::start_with("basic.toml", enable_recording);
         let victim = cluster.leader();
-        let agent_call = AgentCall::connect(&cluster, service_address_of(&cluster, victim), service_address_of(&cluster, victim % 3 + 1));
+        let agent_call = AgentCall::connect(
+            &cluster,
+            service_address_of(&cluster, victim),
+            service_address_of(&cluster, victim % 3 + 1),
+        );
         let started = Instant::now();
         let calls = cluster.command_list(&["call", "list"]);
         let call = calls[0]["id"].as_str().expect("an id");
@@ -289,7 +293,8 @@ fn add_recorded_numbers(dir: &Path) {
     for n in 0..CALLS {
         let (number, extension) = (FIRST_NUMBER + n, 3_001 + n);
         let target = format!("target = \"extension:{extension}\"");
-        write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n").expect("writing to a String cannot fail");
+        write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n")
+            .expect("writing to a String cannot fail");
     }
     std::fs::write(&file, text).expect("writable site file");
 }

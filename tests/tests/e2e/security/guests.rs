@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::phone::message::{Algorithm, Message, authorization, audio_sdp};
+use strowger_tests::phone::message::{Algorithm, Message, audio_sdp, authorization};
 use strowger_tests::phone::{Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -386,7 +386,8 @@ fn digest_auth_resists_enumeration_replay_and_guessing() {
 #[test]
 fn carrier_calls_succeed_during_a_spoofed_invite_flood() {
     // With 200 port pairs, a 30-channel trunk has 50 slots for unacknowledged calls.
-    let cluster = Cluster::sized_with_env(1, "forged.toml", |_| vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]);
+    let cluster =
+        Cluster::sized_with_env(1, "forged.toml", |_| vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]);
     let server = cluster.service(0);
     let (spoofer, carrier) = (RawClient::at(50), RawClient::at(50));
     let uri = format!("sip:4008@{}", server.ip());

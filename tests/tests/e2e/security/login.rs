@@ -10,10 +10,10 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use ureq::http::{Request, Response};
 
 const PASSWORD: &str = "violet 电车 ladder";

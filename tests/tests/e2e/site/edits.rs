@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde_json::json;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::binaries;
 use strowger_tests::terminal::Terminal;
 
 fn run(cluster: &Cluster, line: &str) -> String {
@@ -93,7 +93,10 @@ fn supervisor_assigns_agents_edits_queues_and_adds_agents_in_console() {
     press(&mut screen, "3N", "Agent ID");
     press(&mut screen, "li\t李娜\r", "Send this invitation link");
     let new_agent = cluster.api(1).get("/v1/agents/li").expect("an agent").json;
-    assert_eq!(json!([new_agent["name"], new_agent["extension"], new_agent["queues"]]), json!(["李娜", "1021", ["main"]]));
+    assert_eq!(
+        json!([new_agent["name"], new_agent["extension"], new_agent["queues"]]),
+        json!(["李娜", "1021", ["main"]])
+    );
     run(&cluster, "site rollback");
     assert!(run(&cluster, "extension add 1021").contains("generated passwords"));
 }

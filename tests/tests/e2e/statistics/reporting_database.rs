@@ -2,10 +2,10 @@
 
 use nix::sys::signal::Signal;
 use serde_json::json;
+use strowger_tests::binaries;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FROM public.names";
 const DASHBOARD: &str = "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;

@@ -113,9 +113,11 @@ fn redirects_and_routes_are_followed_only_within_trunk_sources() {
     let (a, b, service) = (Server::at(50), Server::at(51), cluster.service(0));
     let route = ("Record-Route", "<sip:127.0.0.51:5070;lr>");
     let (trusted, untrusted) = (("Contact", "<sip:127.0.0.51:5070>"), ("Contact", "<sip:127.0.0.99:5070>"));
-    for (number, headers, next_hop) in
-        [("0301234501", vec![route, untrusted], &b), ("0301234502", vec![trusted], &b), ("0301234503", vec![untrusted], &a)]
-    {
+    for (number, headers, next_hop) in [
+        ("0301234501", vec![route, untrusted], &b),
+        ("0301234502", vec![trusted], &b),
+        ("0301234503", vec![untrusted], &a),
+    ] {
         let call = phone.call(service, number);
         a.respond(&format!("INVITE sip:{number}"), 200, &headers);
         next_hop.receive("ACK");

@@ -130,7 +130,9 @@ fn overload_and_kill(failover_mode: &str, talk_time: Duration, before: Duration,
         recovered.as_millis()
     );
     assert!(recovered <= RECOVERY_DEADLINE, "{recovered:?}");
-    eventually(DEADLINE, "the trunk is full again", || (count_field(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(()));
+    eventually(DEADLINE, "the trunk is full again", || {
+        (count_field(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(())
+    });
 
     // Callers at the dead node's address keep retransmitting for half a minute, so the test does not wait for SIPp to
     // exit.

@@ -5,11 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use strowger_tests::asterisk::Asterisk;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
-use strowger_tests::deb_package::DebPackage;
 
 use crate::failover::reinvite::assert_tone;
 

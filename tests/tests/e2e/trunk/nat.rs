@@ -134,7 +134,9 @@ fn carrier_sees_only_the_public_address() {
     let assert_audio = |what: &str| {
         call.audio().clear_samples();
         external_leg.audio().clear_samples();
-        eventually(DEADLINE, what, || (call.audio().detects_tone(620) && external_leg.audio().detects_tone(440)).then_some(()));
+        eventually(DEADLINE, what, || {
+            (call.audio().detects_tone(620) && external_leg.audio().detects_tone(440)).then_some(())
+        });
     };
     assert_audio("two-way audio");
     call.audio().send_dtmf("5");

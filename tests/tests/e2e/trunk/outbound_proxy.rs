@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 
 use strowger_tests::asterisk::Asterisk;
+use strowger_tests::binaries::fixture;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries::fixture;
-use strowger_tests::deb_package::DebPackage;
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
-use crate::trunk::carrier_interop::{account, wait_for_output, start};
+use crate::failover::reinvite::{assert_tone, auto_answer};
+use crate::trunk::carrier_interop::{account, start, wait_for_output};
 
 const DIALPLAN: &str = "[from-customer]\nexten => _X.,1,Dial(PJSIP/desk)\n\
                         [from-desk]\nexten => _X.,1,Dial(PJSIP/${EXTEN}@co1)\n";

@@ -10,7 +10,7 @@ use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::node_kill::OUTAGE_MAX;
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 const ACCOUNT: (&str, &str) = ("co1", "geheim");
 
@@ -86,7 +86,9 @@ fn registered_trunk_carries_calls_in_both_directions() {
         assert_eq!(code, 0, "{err}");
     };
     apply(&site);
-    eventually(DEADLINE, "the trunk registers with the new password", || (carrier.registrations() > before).then_some(()));
+    eventually(DEADLINE, "the trunk registers with the new password", || {
+        (carrier.registrations() > before).then_some(())
+    });
     // Removing the trunk from the site unregisters it.
     let text = std::fs::read_to_string(&site).expect("readable site file");
     let without_trunk = text.split("[[trunk]]").next().unwrap_or_default();

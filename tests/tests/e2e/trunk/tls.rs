@@ -12,13 +12,13 @@ use serde_json::Value;
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::deb_package::DebPackage;
 use tempfile::TempDir;
 
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 /// Both destinations are probed with OPTIONS every ten seconds.
 const QUALIFY_TIMEOUT: Duration = Duration::from_secs(40);

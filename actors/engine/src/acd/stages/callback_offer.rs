@@ -97,7 +97,8 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        let (Some(origin), Some(index)) = (call.callback, call.legs.iter().position(|candidate| candidate.id == leg)) else {
+        let (Some(origin), Some(index)) = (call.callback, call.legs.iter().position(|candidate| candidate.id == leg))
+        else {
             return;
         };
         // The agent's leg goes first until the customer answers and takes that slot.

@@ -109,7 +109,8 @@ impl Engine {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };
-        let Some((max_ms, target)) = self.queue_treatment(&queue).and_then(|treatment| treatment.max_wait.clone()) else {
+        let Some((max_ms, target)) = self.queue_treatment(&queue).and_then(|treatment| treatment.max_wait.clone())
+        else {
             return;
         };
         let now = self.state.meta.now;

@@ -33,7 +33,12 @@ impl Engine {
     }
 
     /// Releases all legs but the caller's, and plays `announcement`. `None` if the call gets no announcement.
-    pub(super) fn play_failure(&mut self, id: CallId, announcement: Announcement, ending: (Disposition, Cause)) -> Option<()> {
+    pub(super) fn play_failure(
+        &mut self,
+        id: CallId,
+        announcement: Announcement,
+        ending: (Disposition, Cause),
+    ) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.needs_failure_treatment())?;
         let language = self.site(&call.tenant).map(|site| call.failure_language(site)).unwrap_or_default();
         let ending = call.recorded_ending(ending);

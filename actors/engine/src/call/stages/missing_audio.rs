@@ -24,7 +24,9 @@ impl Engine {
         };
         let audio = Some(MailboxAudio::Recorded(recording));
         match stage {
-            Stage::VoicemailRetrieval(retrieval) if retrieval.audio == audio => self.message_audio_missing(id, retrieval),
+            Stage::VoicemailRetrieval(retrieval) if retrieval.audio == audio => {
+                self.message_audio_missing(id, retrieval)
+            }
             Stage::VoicemailDeposit(deposit) if deposit.audio == audio => self.greeting_audio_missing(id, deposit),
             Stage::VoicemailPreview(preview) if preview.message == recording => self.preview_audio_missing(id, preview),
             Stage::Replaying(playback) if playback.recording == recording => self.replay_audio_missing(id, &playback),

@@ -15,8 +15,9 @@ impl Engine {
     /// After a failed leg recovery, an agent's customer goes to the head of the queue, and an extension's caller follows
     /// its no-answer forwarding. `None` if neither applies.
     pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
-        let has_failed =
-            lost.recovery_until.is_some() && lost.cause == Some(Cause::NO_RESPONSE) && lost.desired == DesiredLegState::Answer;
+        let has_failed = lost.recovery_until.is_some()
+            && lost.cause == Some(Cause::NO_RESPONSE)
+            && lost.desired == DesiredLegState::Answer;
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
         let peer = call.peers(lost.id).find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;

@@ -144,8 +144,9 @@ impl Engine {
         };
         let queue_entry = self.state.calls.queue_entry(id);
         let is_rescue = queue_entry.is_some_and(|queue_entry| queue_entry.is_rescue);
-        let expected_ms =
-            queue_entry.filter(|_| !is_rescue).and_then(|queue_entry| self.estimated_wait_ms(&queue, queue_entry.order, position));
+        let expected_ms = queue_entry
+            .filter(|_| !is_rescue)
+            .and_then(|queue_entry| self.estimated_wait_ms(&queue, queue_entry.order, position));
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
@@ -420,7 +421,8 @@ impl Engine {
             let key = match member {
                 GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
                 GroupMember::External(to) => {
-                    rings_external |= self.ring_external_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
+                    rings_external |=
+                        self.ring_external_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
                     is_full = rings_external && spec.ring == RingOrder::Sequential;
                     continue;
                 }
@@ -635,7 +637,9 @@ impl Engine {
                 self.enter_other_queue(id, queue.clone());
                 None
             }
-            Target::Queue(_) if self.exceeds_queued_call_limit(id) => Some((Disposition::Rejected, Cause::QUEUED_CALL_LIMIT)),
+            Target::Queue(_) if self.exceeds_queued_call_limit(id) => {
+                Some((Disposition::Rejected, Cause::QUEUED_CALL_LIMIT))
+            }
             Target::Queue(queue) => {
                 let spec = self.queue_spec(&(tenant, queue.clone()));
                 let music = spec.and_then(|spec| spec.music);
@@ -686,7 +690,8 @@ impl Engine {
         let is_new = id.index() == self.state.meta.index;
         let position = entry.position;
         let (mut order, mut since) = position.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
-        let inherited = if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
+        let inherited =
+            if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
         let guest_penalty = self.guest_priority_penalty(id, &queue);
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
@@ -749,19 +754,27 @@ impl Engine {
         let Some(music) = site.and_then(|site| site.queues.get(&queue)).map(|spec| spec.music) else {
             return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
         };
-        let entry = EntryOptions { greeting: call.greeting, music, position: Some((id.0, call.started_at)), is_rescue: false };
+        let entry =
+            EntryOptions { greeting: call.greeting, music, position: Some((id.0, call.started_at)), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a caller who lost an agent in a failover.
     pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
         let spec = self.state.calls.get(&id).and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
-        let entry = EntryOptions { greeting: None, music: spec.and_then(|spec| spec.music), position: None, is_rescue: true };
+        let entry =
+            EntryOptions { greeting: None, music: spec.and_then(|spec| spec.music), position: None, is_rescue: true };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a called-back customer at the callback's position.
-    pub(crate) fn enter_queue_at(&mut self, id: CallId, queue: QueueName, music: Option<BlobId>, position: (u64, TimeMs)) {
+    pub(crate) fn enter_queue_at(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        music: Option<BlobId>,
+        position: (u64, TimeMs),
+    ) {
         let entry = EntryOptions { greeting: None, music, position: Some(position), is_rescue: false };
         self.enter_queue(id, queue, entry);
     }

@@ -112,7 +112,12 @@ impl Engine {
 
     /// The caller's recording has been replicated to two nodes, or replication timed out. `is_silent` means that it
     /// contains no speech.
-    pub(crate) fn audio_replicated(&mut self, id: CallId, recording: RecordingId, (is_replicated, is_silent): (bool, bool)) {
+    pub(crate) fn audio_replicated(
+        &mut self,
+        id: CallId,
+        recording: RecordingId,
+        (is_replicated, is_silent): (bool, bool),
+    ) {
         let call = self.state.calls.get(&id).filter(|call| {
             let replicating = call.replicating_recording();
             replicating.is_some_and(|pending| pending.recording == recording)

@@ -97,8 +97,8 @@ impl Engine {
                 return Err(Rejection::Conflict(reason));
             }
         };
-        let requester =
-            requester.ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can ask for secret digits")))?;
+        let requester = requester
+            .ok_or_else(|| Rejection::Conflict(format!("nobody talks in {id} who can ask for secret digits")))?;
         self.start_secure_dtmf(id, requester, name);
         Ok(())
     }
@@ -158,9 +158,10 @@ impl Engine {
             MenuAnswer::Code { is_valid: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
             MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
             MenuAnswer::NoInput => SecureDtmfOutcome::Missing,
-            MenuAnswer::Code { is_valid: false } | MenuAnswer::Digit(_) | MenuAnswer::Digits(_) | MenuAnswer::NotFound => {
-                SecureDtmfOutcome::Invalid
-            }
+            MenuAnswer::Code { is_valid: false }
+            | MenuAnswer::Digit(_)
+            | MenuAnswer::Digits(_)
+            | MenuAnswer::NotFound => SecureDtmfOutcome::Invalid,
         };
         // Re-entering digits that could not be checked would not help.
         let is_retryable = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);

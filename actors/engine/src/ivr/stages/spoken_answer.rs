@@ -49,10 +49,12 @@ impl Engine {
                     None => RecordResult::StorageFull,
                 }
             }
-            (RecordPhase::Saving, previous) => match previous.and_then(|spoken| self.finish_spoken_answer(id, spoken)) {
-                Some(spoken) => return (run, next, Some(spoken)),
-                None => RecordResult::Empty,
-            },
+            (RecordPhase::Saving, previous) => {
+                match previous.and_then(|spoken| self.finish_spoken_answer(id, spoken)) {
+                    Some(spoken) => return (run, next, Some(spoken)),
+                    None => RecordResult::Empty,
+                }
+            }
             (RecordPhase::ReviewMenu | RecordPhase::Playback, previous) => return (run, next, previous),
         };
         let next = self.finish_record_step(id, &mut run, result);
@@ -85,7 +87,8 @@ impl Engine {
         let call = self.state.calls.get(&id);
         let is_authenticated = call.is_some_and(|call| self.served_party(call).is_authenticated());
         let percent = if is_authenticated { 100 } else { limits::GUEST_MESSAGES_PERCENT };
-        let has_quota = self.state.meta.ivr_recording_ms.saturating_mul(100) / limits::RECORDED_ANSWERS_TOTAL_MS < percent;
+        let has_quota =
+            self.state.meta.ivr_recording_ms.saturating_mul(100) / limits::RECORDED_ANSWERS_TOTAL_MS < percent;
         has_quota
             && self.can_store_audio()
             && match &step.owner {

@@ -39,7 +39,11 @@ impl Engine {
         };
         call.legs.sort_by_key(|leg| leg.id != callee);
         for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
-            leg.desired = if leg.id == callee { DesiredLegState::Answer } else { DesiredLegState::End(Cause::ANSWERED_ELSEWHERE) };
+            leg.desired = if leg.id == callee {
+                DesiredLegState::Answer
+            } else {
+                DesiredLegState::End(Cause::ANSWERED_ELSEWHERE)
+            };
         }
         if !call.is_customer_first() {
             self.screen_callee(id);

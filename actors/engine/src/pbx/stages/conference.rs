@@ -279,7 +279,8 @@ impl Engine {
         let by = self.party_at(call, departed).number;
         let to = call.connected_legs().last().map(|last| self.party_at(call, last).number);
         let tenant = call.tenant.clone();
-        let is_open_join = |last: &Transfer| last.progress == TransferProgress::Finished(Cause::JOINED) && last.period.is_none();
+        let is_open_join =
+            |last: &Transfer| last.progress == TransferProgress::Finished(Cause::JOINED) && last.period.is_none();
         let is_recorded = call.transfers.last().is_some_and(is_open_join);
         if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_recorded) {
             call.transfers.push(Transfer {

@@ -60,7 +60,8 @@ impl Engine {
             return Some(Cause::EMPTY_ROOM);
         }
         let is_closed = room_call.is_some_and(|room_call| {
-            is_locked(room_call) || self.is_full_for(call, room_call, participant_seats(room_call, spec.max_participants))
+            is_locked(room_call)
+                || self.is_full_for(call, room_call, participant_seats(room_call, spec.max_participants))
         });
         is_closed.then_some(Cause::BUSY)
     }
@@ -70,7 +71,8 @@ impl Engine {
     fn is_full_for(&self, call: &CallRow, room_call: &CallRow, capacity: usize) -> bool {
         let joining = call.caller().map(|first| self.party_at(call, first));
         let extension = joining.and_then(|party| self.personal_extension(&call.tenant, &party));
-        let is_same_extension = |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
+        let is_same_extension =
+            |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
         let seats = room_call.connected_legs().filter(is_same_extension).count();
         let extension_limit = limits::ROOM_SLOTS_PER_EXTENSION.min(capacity.saturating_sub(1));
         room_call.connected_legs().count() >= capacity || seats >= extension_limit
@@ -101,8 +103,14 @@ impl Engine {
         let room = spec.name_for(number, by);
         let call = self.state.calls.get_mut(&id)?;
         call.greeting = greeting;
-        call.stage =
-            Stage::ConferencePin(ConferencePin { room, failures: 0, announces_failure: false, is_optional, until, language });
+        call.stage = Stage::ConferencePin(ConferencePin {
+            room,
+            failures: 0,
+            announces_failure: false,
+            is_optional,
+            until,
+            language,
+        });
         let first = call.legs.first_mut()?;
         first.desired = DesiredLegState::Answer;
         let is_answered = first.observed == ObservedLegState::Answered;

@@ -104,7 +104,11 @@ impl Engine {
     }
 
     /// Runs an extension feature code; `None` for an agent code.
-    fn run_extension_code(&mut self, code: &FeatureCode, station: &TenantKey<Extension>) -> Option<Result<(), Rejection>> {
+    fn run_extension_code(
+        &mut self,
+        code: &FeatureCode,
+        station: &TenantKey<Extension>,
+    ) -> Option<Result<(), Rejection>> {
         Some(match code {
             FeatureCode::Forward(when, to) => {
                 let changes = vec![ForwardChange { when: *when, to: to.clone() }];
@@ -145,7 +149,12 @@ impl Engine {
     }
 
     /// The announcement that follows the tone.
-    fn result_phrases(&self, code: &FeatureCode, agent: Option<&TenantKey<AgentId>>, succeeded: bool) -> Vec<ReportPhrase> {
+    fn result_phrases(
+        &self,
+        code: &FeatureCode,
+        agent: Option<&TenantKey<AgentId>>,
+        succeeded: bool,
+    ) -> Vec<ReportPhrase> {
         let refused = (!succeeded).then_some(ReportPhrase::Refused);
         let extension_phrases = match code {
             FeatureCode::Forward(_, Some(to)) => {

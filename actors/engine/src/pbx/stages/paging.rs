@@ -112,7 +112,10 @@ impl Engine {
             call.answered_at = pager.answered_at;
             return self.clear_call(id, ending);
         }
-        if pager.desired == DesiredLegState::Alert && any_answered && (!any_ringing || elapsed_ms >= limits::PAGE_GATHER_MS) {
+        if pager.desired == DesiredLegState::Alert
+            && any_answered
+            && (!any_ringing || elapsed_ms >= limits::PAGE_GATHER_MS)
+        {
             pager.desired = DesiredLegState::Answer;
             call.answered_at = Some(now);
         }

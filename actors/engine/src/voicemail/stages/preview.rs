@@ -34,7 +34,10 @@ impl StageHandler for VoicemailPreview {
     fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
-        if !engine.play_next_message(call, self) && !engine.cancel_redundant_callback(call) && !engine.end_barred_callback(call) {
+        if !engine.play_next_message(call, self)
+            && !engine.cancel_redundant_callback(call)
+            && !engine.end_barred_callback(call)
+        {
             engine.dial_after_preview(call, self);
         }
     }

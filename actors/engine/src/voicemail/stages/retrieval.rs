@@ -50,7 +50,12 @@ impl MailboxStage for VoicemailRetrieval {
 
 impl Engine {
     /// Starts retrieval for the caller's own mailbox, or for that of `owner`, which needs a PIN.
-    pub(crate) fn start_voicemail_retrieval(&mut self, id: CallId, station: &TenantKey<Extension>, owner: Option<Extension>) {
+    pub(crate) fn start_voicemail_retrieval(
+        &mut self,
+        id: CallId,
+        station: &TenantKey<Extension>,
+        owner: Option<Extension>,
+    ) {
         let now = self.state.meta.now;
         let mut shared = self.site(&station.0).map(|site| site.mailboxes.shared_with(&station.1)).unwrap_or_default();
         let owner = owner.filter(|owner| *owner != station.1);
@@ -117,7 +122,9 @@ impl Engine {
             let spec = self.mailbox_spec(&(call.tenant.clone(), name.clone()));
             let caller = call.from.extension.as_ref();
             ownership_history.has_same_custody(NameKind::Extension, name.as_str(), id.0)
-                && spec.is_some_and(|spec| !needs_membership || caller.is_some_and(|extension| spec.members.contains(extension)))
+                && spec.is_some_and(|spec| {
+                    !needs_membership || caller.is_some_and(|extension| spec.members.contains(extension))
+                })
         })
     }
 

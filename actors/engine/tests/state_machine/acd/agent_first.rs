@@ -12,8 +12,8 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{CallbackOrder, Site};
 use strowger_state::State;
 
-use crate::proptest_config::cases;
 use crate::harness::{World, answered};
+use crate::proptest_config::cases;
 use crate::rows::Replica;
 use crate::site::{address, site, tenant};
 

@@ -98,7 +98,11 @@ fn whisper_plays_before_bridging() {
     observed.greeted = true;
 
     observed.legs.get_mut(&far).expect("the leg is up").announced = true;
-    assert_eq!(audio_changes(&row, &observed), [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))], "both legs are bridged together");
+    assert_eq!(
+        audio_changes(&row, &observed),
+        [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))],
+        "both legs are bridged together"
+    );
 }
 
 #[test]

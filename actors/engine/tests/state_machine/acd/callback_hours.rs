@@ -10,7 +10,7 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use crate::harness::{START_MS, Phone, World};
+use crate::harness::{Phone, START_MS, World};
 use crate::rows::Replica;
 use crate::site::{queue_key, site};
 

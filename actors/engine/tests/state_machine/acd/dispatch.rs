@@ -478,7 +478,8 @@ fn feature_codes_select_the_pause_reason_by_index() {
 fn manual_wrap_up_starts_after_the_call_and_lasts_until_state_change() {
     let mut world = contact_centre(&["bob"], |site| support(site).wrap_ms = 0);
     let wrap_up = || Action::StartWrapUp { agent: agent("bob") };
-    let last_call = |world: &World| world.state(|state| Some(state.agents[&agent_key("bob")].desktop.last.as_ref()?.call));
+    let last_call =
+        |world: &World| world.state(|state| Some(state.agents[&agent_key("bob")].desktop.last.as_ref()?.call));
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
     let waiting = world.call("anonymous", "4008");
@@ -631,6 +632,7 @@ fn priority_is_clamped_and_only_for_waiting_callers() {
     assert_eq!(world.act(prioritize(call, i64::MAX)), Reply::Done);
     let priority = world.row(call).queue_entry.map(|queue_entry| queue_entry.priority);
     assert_eq!(priority, Some(limits::PRIORITY_MAX));
-    let reply = world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: prioritize(call, 1) });
+    let reply =
+        world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: prioritize(call, 1) });
     assert!(matches!(expect_rejection(&reply), Rejection::NotFound(_)), "another tenant's call");
 }

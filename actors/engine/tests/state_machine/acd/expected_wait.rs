@@ -2,7 +2,7 @@
 
 use strowger_model::site::Strategy;
 
-use crate::machine::simulated_day::{SimulatedQueue, Rehearsal, Distribution, SimulatedCall};
+use crate::machine::simulated_day::{Distribution, Rehearsal, SimulatedCall, SimulatedQueue};
 
 /// Shorter waits are excluded: an error of a few seconds is large relative to them, but no caller would notice it.
 const WAITED_MIN_MS: u64 = 15_000;
@@ -100,7 +100,9 @@ fn median_wait_s(records: &[SimulatedCall]) -> f64 {
 
 /// The sum of the estimates divided by the sum of the actual waits.
 fn bias(records: &[SimulatedCall]) -> f64 {
-    let sum = |field: fn(&SimulatedCall) -> Option<u64>| -> f64 { records.iter().filter_map(field).map(|ms| ms as f64).sum() };
+    let sum = |field: fn(&SimulatedCall) -> Option<u64>| -> f64 {
+        records.iter().filter_map(field).map(|ms| ms as f64).sum()
+    };
     sum(|record| record.expected_ms) / sum(|record| record.waited_ms)
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::site::Strategy;
 
-use crate::machine::simulated_day::{SimulatedQueue, Rehearsal, Distribution, agent_name};
+use crate::machine::simulated_day::{Distribution, Rehearsal, SimulatedQueue, agent_name};
 
 const AGENTS: usize = 8;
 const TALK_MS: f64 = 120_000.0;

@@ -18,7 +18,7 @@ use strowger_state::call::connected_party::PresentedParty;
 use crate::call::join::attended_transfer;
 use crate::harness::{Phone, World, expect_rejection, site, tenant};
 use crate::pbx::conference::assert_all_connected;
-use crate::pbx::transfer::{hang_up, leg_audio, phones, refer, establish_call, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfers};
 
 const SUPERVISOR: &str = "sip:1006@desk";
 
@@ -194,7 +194,8 @@ fn transferred_customer_never_hears_a_whisper() {
         let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
         let supervisor = start_monitoring(&mut world, call, MonitorMode::Whisper);
         let (other, caller, callee) = establish_call(&mut world, from, to);
-        let (second_line, colleague, merged_call) = if customer_moves { (caller, callee, other) } else { (callee, caller, call) };
+        let (second_line, colleague, merged_call) =
+            if customer_moves { (caller, callee, other) } else { (callee, caller, call) };
         attended_transfer(&mut world, (other, second_line), (call, amy));
         assert_eq!(leg_audio(&world, merged_call, customer), mix([colleague]));
         assert_eq!(leg_audio(&world, merged_call, colleague), mix([customer, supervisor]));
@@ -334,7 +335,8 @@ fn refused_or_unanswered_monitoring_leaves_the_call_unchanged() {
     assert_eq!(expect_rejection(&early), &Rejection::Conflict(reason));
     let far = world.far_leg(call);
     world.answer_leg(call, far);
-    let by_participant = Action::Monitor { call, extension: Extension::from("1002"), mode: MonitorMode::Listen, whisper_to: None };
+    let by_participant =
+        Action::Monitor { call, extension: Extension::from("1002"), mode: MonitorMode::Listen, whisper_to: None };
     let reply = world.act(by_participant);
     let reason = format!("1002 takes part in {call} already");
     assert_eq!(expect_rejection(&reply), &Rejection::Conflict(reason));
@@ -356,7 +358,10 @@ fn queue_supervisor_can_monitor_campaign_calls() {
     crate::outbound::tasks::answer_agent_leg(&mut world, call, "1001");
     world.answer_leg(call, crate::outbound::tasks::customer_leg(&world, call));
     world.register("1006", "desk", 3_600);
-    assert!(matches!(act_as_supervisor(&mut world, "sales", monitor_action(call, MonitorMode::Listen)), Reply::Refused(_)));
+    assert!(matches!(
+        act_as_supervisor(&mut world, "sales", monitor_action(call, MonitorMode::Listen)),
+        Reply::Refused(_)
+    ));
     let reply = act_as_supervisor(&mut world, "support", monitor_action(call, MonitorMode::Listen));
     world.run();
     assert_eq!(world.row(call).monitors.len(), 1, "{reply:?}");

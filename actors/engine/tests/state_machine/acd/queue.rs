@@ -7,7 +7,7 @@ use strowger_model::command::{Action, Command, Rejection, Reply};
 use strowger_model::ids::AgentId;
 use strowger_model::limits;
 
-use crate::harness::{Phone, World, agent_key, answered, held, queue_key, expect_rejection};
+use crate::harness::{Phone, World, agent_key, answered, expect_rejection, held, queue_key};
 
 fn agent(name: &str) -> AgentId {
     AgentId::from(name)

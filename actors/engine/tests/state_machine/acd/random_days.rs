@@ -15,8 +15,8 @@ use strowger_model::command::Action;
 use strowger_model::ids::{AgentId, CallId, QueueName, SkillName, TeamName};
 use strowger_model::site::{NumberSpec, QueueSpec, RelaxStep, Site, Strategy as SiteStrategy, Target};
 
-use crate::proptest_config::cases;
 use crate::harness::{World, agent_spec, site};
+use crate::proptest_config::cases;
 use crate::rows::Replica;
 
 const QUEUES: [&str; 4] = ["q0", "q1", "q2", "q3"];

@@ -8,8 +8,12 @@ use strowger_model::ids::QueueName;
 use crate::harness::{World, agent_key, expect_rejection, site, tenant};
 
 fn assign_temporarily(world: &mut World, queue: &str, for_ms: Option<u64>) -> Reply {
-    let reply =
-        world.propose(Command::AgentTemporaryAssignment { tenant: tenant(), agent: "dan".into(), queue: queue.into(), for_ms });
+    let reply = world.propose(Command::AgentTemporaryAssignment {
+        tenant: tenant(),
+        agent: "dan".into(),
+        queue: queue.into(),
+        for_ms,
+    });
     world.run();
     reply
 }

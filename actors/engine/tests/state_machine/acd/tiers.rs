@@ -6,8 +6,8 @@ use strowger_model::site::{Site, TierSpec};
 use strowger_model::statistics::counters::{StatsCounters, Subject};
 
 use crate::crm::customers::{LEE, profile, put};
-use crate::proptest_config::cases;
 use crate::harness::{World, site, tenant};
+use crate::proptest_config::cases;
 
 /// After this wait, a caller can no longer be overtaken.
 const AGE_MAX_MS: u64 = 60_000;

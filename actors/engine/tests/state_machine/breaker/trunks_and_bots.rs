@@ -170,7 +170,11 @@ fn trunk_outage_consumes_no_attempts_in_any_mode() {
             }
             dialer.invites.clear();
             dialer.run(15, |_, _| Cause::BUSY);
-            assert_eq!((dialer.attempts_used(), dialer.invites.len(), dialer.is_breaker_open()), (6, 6, false), "{case}");
+            assert_eq!(
+                (dialer.attempts_used(), dialer.invites.len(), dialer.is_breaker_open()),
+                (6, 6, false),
+                "{case}"
+            );
         }
     }
 }

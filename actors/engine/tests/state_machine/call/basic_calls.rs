@@ -14,7 +14,7 @@ use strowger_model::srtp::MediaKind;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-use crate::harness::{Phone, World, answered, ended, held, expect_rejection};
+use crate::harness::{Phone, World, answered, ended, expect_rejection, held};
 
 fn two_phones() -> World {
     let mut world = World::new();

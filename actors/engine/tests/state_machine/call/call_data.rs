@@ -6,7 +6,7 @@ use strowger_model::site::{Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep
 
 use crate::crm::customers::{LEE, profile, put};
 use crate::harness::World;
-use crate::ivr::menu::{menu_site, queue, audio_prompt, enter_digits, world};
+use crate::ivr::menu::{audio_prompt, enter_digits, menu_site, queue, world};
 
 /// 5001 asks for a customer id. Customer 42 is gold, and only bob speaks German.
 fn world_with_flow(attributes: Vec<Attribute>) -> World {

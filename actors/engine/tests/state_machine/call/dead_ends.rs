@@ -12,8 +12,8 @@ use strowger_model::site::{IvrTarget, MailboxOwner, MailboxSpec, Site};
 
 use crate::harness::{Phone, site};
 use crate::ivr::attendant::{attendant_site, notice};
-use crate::ivr::menu::{extension, destination, enter_digits, world};
-use crate::pbx::transfer::{hang_up, refer, establish_call};
+use crate::ivr::menu::{destination, enter_digits, extension, world};
+use crate::pbx::transfer::{establish_call, hang_up, refer};
 
 fn failure_announcement(failure: CallFailure) -> Audio {
     Audio::Say(Language::En, Announcement::CallFailed(failure))

@@ -4,7 +4,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{leg_audio, refer, establish_call};
+use crate::pbx::transfer::{establish_call, leg_audio, refer};
 
 fn world(max_call_ms: u64) -> World {
     let mut site = site();

@@ -10,7 +10,7 @@ use strowger_model::limits;
 use strowger_model::pbx::registration::{ContactRequest, Register};
 
 use crate::harness::{World, ended, flow, held, site, tenant};
-use crate::pbx::transfer::{hang_up, leg_audio, phones, refer, establish_call, transfer_status, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfer_status, transfers};
 
 /// Connects a call via service address `at`, which another node may hold.
 fn connect_call_at(world: &mut World, at: u8, from: &str, to: &str) -> (CallId, LegId, LegId) {

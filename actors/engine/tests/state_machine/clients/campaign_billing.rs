@@ -10,8 +10,8 @@ use strowger_model::time::TimeMs;
 
 use crate::clients::statements::{statement, terms};
 use crate::harness::tenant;
-use crate::outbound::agentless::{enter_digit, ivr_campaign, dial_round};
-use crate::outbound::tasks::{add, start_task, set_outcome, customer_leg, answer_agent_leg, complete_call, world_with};
+use crate::outbound::agentless::{dial_round, enter_digit, ivr_campaign};
+use crate::outbound::tasks::{add, answer_agent_leg, complete_call, customer_leg, set_outcome, start_task, world_with};
 use crate::pbx::transfer::{hang_up, refer};
 use crate::recording::policy::answer_all;
 use crate::statistics::attribution;

@@ -14,7 +14,7 @@ use strowger_model::site::{ClientSpec, PricedUnit, RecordRule, Site};
 use crate::clients::statements::{statement, terms};
 use crate::harness::{World, site, tenant};
 use crate::outbound::tasks;
-use crate::trunk::channels::{is_trunk_leg, assert_restart_preserves_state};
+use crate::trunk::channels::{assert_restart_preserves_state, is_trunk_leg};
 
 const CALLER: &str = "+861062345678";
 const ACME: &str = "4008";

@@ -7,10 +7,10 @@ use strowger_model::ids::{AgentId, ClientName, Extension, NodeId, QueueName};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::statement::{
-    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementStat, StatementRow, statement_key,
-};
 use strowger_model::statistics::counters::StatsEvent;
+use strowger_model::statistics::statement::{
+    BillingTerms, Statement, StatementBuilder, StatementEntry, StatementRow, StatementStat, statement_key,
+};
 use strowger_model::time::TimeMs;
 
 use crate::harness::{World, site, tenant};
@@ -153,7 +153,8 @@ fn call_through_several_queues_is_counted_once() {
     let mut world = staffed_world(site.clone());
     let cdr = take_order(&mut world);
     let terms = terms(0, &site);
-    let event = |s: u64, event| CountedEvent { at: TimeMs(s * 1_000), queue: Some("support".into()), agent: None, event };
+    let event =
+        |s: u64, event| CountedEvent { at: TimeMs(s * 1_000), queue: Some("support".into()), agent: None, event };
     let answered = |wait_ms| StatsEvent::Answered { wait_ms, in_target: true };
     let abandoned = |short| StatsEvent::Abandoned { in_target: true, short };
     let late = ["offered", "answered", "answered_late"];
@@ -163,12 +164,22 @@ fn call_through_several_queues_is_counted_once() {
         (&[event(0, StatsEvent::Entered), event(20, answered(20_000))], &["offered", "answered", "answered_in_target"]),
         // The waits in both queues are summed.
         (
-            &[event(0, StatsEvent::Entered), event(15, StatsEvent::Overflowed), event(15, StatsEvent::Entered), event(21, answered(6_000))],
+            &[
+                event(0, StatsEvent::Entered),
+                event(15, StatsEvent::Overflowed),
+                event(15, StatsEvent::Entered),
+                event(21, answered(6_000)),
+            ],
             &late,
         ),
         // Abandoned after a transfer to a queue: still counts as answered.
         (
-            &[event(0, StatsEvent::Entered), event(21, answered(21_000)), event(60, StatsEvent::Entered), event(62, abandoned(true))],
+            &[
+                event(0, StatsEvent::Entered),
+                event(21, answered(21_000)),
+                event(60, StatsEvent::Entered),
+                event(62, abandoned(true)),
+            ],
             &late,
         ),
         (&[event(0, StatsEvent::Entered), event(30, abandoned(false))], &["offered", "abandoned"]),

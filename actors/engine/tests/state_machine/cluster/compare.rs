@@ -6,8 +6,8 @@ use strowger_model::ids::NodeId;
 use strowger_model::ports::{Machine, RowsRead, Table};
 use strowger_model::statistics::counters::{StatsRow, Subject, stats_key};
 
-use crate::harness::{World, queue_key, expect_rejection, tenant};
-use crate::rows::{Replica, MemRows};
+use crate::harness::{World, expect_rejection, queue_key, tenant};
+use crate::rows::{MemRows, Replica};
 
 const GOOD_HASH: [u8; 16] = [7; 16];
 const BAD_HASH: [u8; 16] = [9; 16];
@@ -87,7 +87,8 @@ fn diverged_node_cannot_rejoin_until_removed() {
 #[test]
 fn stale_hash_reports_are_refused() {
     let mut world = World::new();
-    let report = |index: u64, incarnation: u64| Command::HashReport { node: NodeId(1), incarnation, index, hash: GOOD_HASH };
+    let report =
+        |index: u64, incarnation: u64| Command::HashReport { node: NodeId(1), incarnation, index, hash: GOOD_HASH };
     let stale = Reply::Refused(Rejection::Stale);
     assert_eq!(world.propose(report(0, 1)), stale, "no comparison is in progress");
     world.propose(Command::CompareHashes);
@@ -134,7 +135,10 @@ fn diverged_replica_does_not_affect_the_others() {
     }
     assert_eq!(healthy.machine.state_hash(), world.replica.machine.state_hash());
     for replica in [&diverged, &healthy, &world.replica] {
-        assert!(replica.state.read().diverged_at(NodeId(1)).is_some(), "every replica reaches the same verdict, including the diverged one");
+        assert!(
+            replica.state.read().diverged_at(NodeId(1)).is_some(),
+            "every replica reaches the same verdict, including the diverged one"
+        );
     }
 }
 

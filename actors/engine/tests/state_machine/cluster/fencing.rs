@@ -7,7 +7,7 @@ use strowger_model::command::{Action, Command, DelayedObservation, Rejection, Re
 use strowger_model::ids::{CallId, LegId, NodeId};
 use strowger_state::State;
 
-use crate::harness::{World, answered, ended, held, expect_rejection};
+use crate::harness::{World, answered, ended, expect_rejection, held};
 
 /// A call that has failed over from node 2, and its previous epoch.
 fn failed_over_call(bridged: bool) -> (World, CallId, u32) {

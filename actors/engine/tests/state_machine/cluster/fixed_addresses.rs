@@ -12,7 +12,7 @@ use strowger_model::ports::FEATURE_LEVEL;
 use strowger_model::site::FailoverMode;
 use strowger_state::State;
 
-use crate::cluster::nodes::{address_of, busy_cluster, epochs, address_counts};
+use crate::cluster::nodes::{address_counts, address_of, busy_cluster, epochs};
 use crate::harness::{World, address, expect_rejection, site, tenant};
 use crate::rows::Replica;
 

@@ -15,7 +15,7 @@ use crate::harness::{World, site};
 use crate::outbound::tasks;
 use crate::pbx::consult::dial_in_call;
 use crate::pbx::forwarding;
-use crate::pbx::transfer::{hang_up, leg_audio, phones, establish_call};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones};
 
 /// A recorded queue call answered by Amy. Returns the call, the caller's leg and hers.
 fn queue_call() -> (World, CallId, LegId, LegId) {

@@ -51,7 +51,8 @@ fn holder_count(world: &World) -> usize {
 
 /// For each phone address, the carrier address that new calls use.
 fn carrier_addresses(world: &World) -> [Option<IpAddr>; 3] {
-    [1, 2, 3].map(|n| world.state(|state| state.address_on_network(address(n), carrier_address(1), carrier_address(99))))
+    [1, 2, 3]
+        .map(|n| world.state(|state| state.address_on_network(address(n), carrier_address(1), carrier_address(99))))
 }
 
 fn carriers(hosts: [u8; 3]) -> [Option<IpAddr>; 3] {

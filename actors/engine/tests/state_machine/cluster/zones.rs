@@ -6,7 +6,7 @@ use strowger_model::command::{Action, Command, Reply, SiteApply};
 use strowger_model::ids::{CallId, NodeId};
 use strowger_model::site::{FailoverMode, Site};
 
-use crate::cluster::nodes::{address_of, epochs, address_counts};
+use crate::cluster::nodes::{address_counts, address_of, epochs};
 use crate::harness::{World, address, tenant};
 
 fn report_host(world: &mut World, node: u64, change: impl FnOnce(&mut HostReport)) {

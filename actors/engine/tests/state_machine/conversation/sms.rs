@@ -73,7 +73,9 @@ fn redelivery_is_dropped_but_reused_reference_is_not() {
 #[test]
 fn opt_out_also_blocks_queued_messages() {
     let mut world = world();
-    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else { panic!("expected the message to be queued") };
+    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else {
+        panic!("expected the message to be queued")
+    };
     change(&mut world, ConversationChange::Sms(SmsChange::Stop(ACCOUNT.into(), NUMBER.parse().expect("a number"))));
     change(&mut world, ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false });
     assert_eq!(
@@ -109,7 +111,11 @@ fn start_keyword_only_undoes_a_stop_keyword() {
                 "start" => change(&mut world, ConversationChange::Sms(SmsChange::Start(account, number))),
                 _ => crate::crm::customers::crm(
                     &mut world,
-                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut { number, reason: verb.to_owned(), call: None }])),
+                    CrmChange::Task(TaskChange::OptOut(vec![NewOptOut {
+                        number,
+                        reason: verb.to_owned(),
+                        call: None,
+                    }])),
                 ),
             };
         }
@@ -128,7 +134,9 @@ fn accepted_parts_and_receipts_survive_a_retry() {
     };
     for (error, status) in [(None, MessageStatus::Delivered), (Some("expired"), MessageStatus::Failed)] {
         let mut world = world();
-        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else { panic!("expected the message to be queued") };
+        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else {
+            panic!("expected the message to be queued")
+        };
         let id = queued.message;
         let stored = |world: &World| read::message(&world.replica.rows, id).expect("stored");
         let settle = |result| ConversationChange::Settle(ACCOUNT.into(), id, result);

@@ -17,7 +17,7 @@ use strowger_state::operations::restore_commands;
 
 use crate::cluster::clock::boot_a_year_ahead;
 use crate::crm::appointments::slot;
-use crate::crm::cases::{case, edit, case_for_lee, open, set_state};
+use crate::crm::cases::{case, case_for_lee, edit, open, set_state};
 use crate::crm::customers::{LEE, crm, profile, put};
 use crate::harness::{World, tenant};
 use crate::outbound::tasks::{check_counts, world_with};
@@ -56,7 +56,9 @@ fn sms(on: CaseTrigger, text: &str) -> CaseAction {
 
 fn texts(world: &World, id: CaseId) -> Vec<String> {
     let text = |run: ActionRun| match run.result? {
-        ActionResult::Done(message_id) => Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.content.text),
+        ActionResult::Done(message_id) => {
+            Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.content.text)
+        }
         ActionResult::Skipped(_) => None,
     };
     case(world, id).actions.into_iter().filter_map(text).collect()
@@ -276,7 +278,9 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
     };
     world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) });
     let status = |run: ActionRun| match run.result? {
-        ActionResult::Done(message_id) => Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.status),
+        ActionResult::Done(message_id) => {
+            Some(read::message(&world.replica.rows, MessageId::parse(&message_id)?)?.status)
+        }
         ActionResult::Skipped(_) => None,
     };
     let statuses: Vec<_> = case(&world, id).actions.into_iter().filter_map(status).collect();

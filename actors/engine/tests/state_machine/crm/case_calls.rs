@@ -9,10 +9,10 @@ use strowger_model::ids::{AgentId, CaseId, CustomerId};
 use strowger_model::outbound::task::{NewTask, Task, TaskState, keys, tasks_by_index};
 use strowger_model::time::TimeMs;
 
-use crate::crm::cases::{case, edit, case_for_lee, open, set_state};
+use crate::crm::cases::{case, case_for_lee, edit, open, set_state};
 use crate::crm::customers::{LEE, crm, profile, put};
 use crate::harness::{START_MS, World, tenant};
-use crate::outbound::tasks::{add, check_counts, set_outcome, complete_call, task, new_task, world_with};
+use crate::outbound::tasks::{add, check_counts, complete_call, new_task, set_outcome, task, world_with};
 
 const HOUR: u64 = 3_600_000;
 

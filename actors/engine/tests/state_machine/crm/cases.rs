@@ -19,7 +19,7 @@ use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 
 use crate::crm::customers::{LEE, crm, profile, put, rows_of};
-use crate::harness::{World, agent_key, queue_key, expect_rejection, site, tenant};
+use crate::harness::{World, agent_key, expect_rejection, queue_key, site, tenant};
 use crate::rows::Replica;
 
 const HOUR: u64 = 3_600_000;

@@ -15,9 +15,9 @@ use strowger_model::operations::event::Value;
 use strowger_model::ports::{Machine, RowsRead, Table};
 use strowger_model::site::SyncSpec;
 
-use crate::proptest_config::cases;
 use crate::harness::{World, address, caller, expect_rejection, tenant};
-use crate::rows::{Replica, MemRows};
+use crate::proptest_config::cases;
+use crate::rows::{MemRows, Replica};
 use crate::site::site;
 
 pub const LEE: &str = "+861062345678";
@@ -633,8 +633,10 @@ fn assert_rows_consistent(world: &World, removed: &BTreeSet<String>) {
         keys::by_names(&tenant(), &profile.name, &profile.id)
     });
     assert_eq!(names.count(), rows_of(rows, &[Table::CustomerByName]).len(), "one index row per name prefix");
-    let interactions: Vec<Interaction> =
-        rows_of(rows, &[Table::Interaction]).iter().map(|(_, _, row)| decode_row(row).expect("an interaction")).collect();
+    let interactions: Vec<Interaction> = rows_of(rows, &[Table::Interaction])
+        .iter()
+        .map(|(_, _, row)| decode_row(row).expect("an interaction"))
+        .collect();
     let calls: BTreeSet<CallId> = interactions.iter().filter_map(|interaction| interaction.call).collect();
     assert_eq!(calls.len(), interactions.len(), "one interaction per call");
     let matched = world.cdrs().into_iter().filter(|cdr| {

@@ -28,7 +28,7 @@ use crate::harness::{World, expect_rejection, tenant};
 use crate::outbound::tasks;
 use crate::rows::Replica;
 use crate::site::agent_key;
-use crate::voicemail::mailbox::{voicemail_site, leave_message};
+use crate::voicemail::mailbox::{leave_message, voicemail_site};
 
 const ANNA: &str = "+8613912345678";
 const ID: &str = "C-anna-7";
@@ -105,7 +105,11 @@ fn find_matches(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch>
 }
 
 fn erase_batch(erasure: ErasureId, matches: &[ErasureMatch], is_last: bool) -> CrmChange {
-    CrmChange::ContinueErasure(EraseBatch { erasure, matches: matches.to_vec(), next: matches.last().filter(|_| !is_last).cloned() })
+    CrmChange::ContinueErasure(EraseBatch {
+        erasure,
+        matches: matches.to_vec(),
+        next: matches.last().filter(|_| !is_last).cloned(),
+    })
 }
 
 /// Advances the erasure until the customer record is deleted.
@@ -140,7 +144,8 @@ pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
     crate::encoding::tables::assert_as_declared(&world.replica, "after the erasure");
     let mut receipt = erasure(world, id).tables;
     // The erasure also redacts its own events.
-    let [expected, events] = [&mut preview, &mut receipt].map(|tables| tables.remove("event").unwrap_or_default().redacted);
+    let [expected, events] =
+        [&mut preview, &mut receipt].map(|tables| tables.remove("event").unwrap_or_default().redacted);
     assert!(expected < events);
     assert_eq!(receipt, preview);
     id
@@ -477,8 +482,12 @@ fn help_requests_and_command_errors_are_redacted() {
 #[test]
 fn reapplied_erasure_keeps_its_id_requester_and_client() {
     let mut world = world();
-    let original =
-        OriginalErasure { id: ErasureId(7), requested_at: TimeMs(5), by: "sue".to_owned(), client: Some("acme".into()) };
+    let original = OriginalErasure {
+        id: ErasureId(7),
+        requested_at: TimeMs(5),
+        by: "sue".to_owned(),
+        client: Some("acme".into()),
+    };
     let request = EraseRequest {
         number: LEE.parse().ok(),
         tombstones: vec![[7; 16]],

@@ -14,7 +14,7 @@ use strowger_model::time::TimeMs;
 use strowger_state::crm::personal_data::SubjectScanner;
 
 use crate::crm::customers::{LEE, crm, profile, put};
-use crate::crm::erasure::{request_erasure, erasure_id, erase_customer_record, erase_as_previewed, finish_erasure};
+use crate::crm::erasure::{erase_as_previewed, erase_customer_record, erasure_id, finish_erasure, request_erasure};
 use crate::harness::{World, tenant};
 use crate::outbound::tasks;
 
@@ -111,7 +111,8 @@ fn unlinked_erasure_leaves_customer_rows_intact() {
         let (mut world, calls) = world();
         add_customer(&mut world, "C-2", Some("beta"));
         let linked = call(&mut world, "4102");
-        let stored = |world: &World| (world.cdr(linked), exported_events(world, "C-2").matches(&linked.to_string()).count());
+        let stored =
+            |world: &World| (world.cdr(linked), exported_events(world, "C-2").matches(&linked.to_string()).count());
         let before = stored(&world);
         assert!(exported_events(&world, "C-2").contains(&calls[1].to_string()));
         let request = EraseRequest {

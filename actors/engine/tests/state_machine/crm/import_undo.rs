@@ -3,7 +3,7 @@
 use strowger_model::command::{Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange};
 use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_model::crm::record::read_record;
-use strowger_model::crm::{Interaction, HistoricalContact, Profile, keys};
+use strowger_model::crm::{HistoricalContact, Interaction, Profile, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::ImportRunId;
 use strowger_model::limits::{DAY_MS, IMPORT_UNDO_MS, UNDO_IDLE_ROWS};
@@ -130,7 +130,8 @@ fn imported_contacts_are_undone() {
     put(&mut world, profile("anna", &[ANNA]));
     let days_ago = |days: u64| call.at.before(days * DAY_MS);
     let contacts = |at, moved_from| {
-        let contact = Interaction { id: HistoricalContact::id("7"), customer: "anna".into(), at, call: None, ..call.clone() };
+        let contact =
+            Interaction { id: HistoricalContact::id("7"), customer: "anna".into(), at, call: None, ..call.clone() };
         ImportBatch { count: 1, contacts: vec![HistoricalContact { contact, moved_from }], ..file_batch(Vec::new()) }
     };
     let times = |world: &World| {

@@ -18,8 +18,11 @@ use crate::harness::{World, expect_rejection, tenant};
 
 /// Sets one field of the call's lead as `agent`.
 fn set_lead_field(world: &mut World, call: CallId, agent: &str, field: (&str, &str)) -> Reply {
-    let lead =
-        LeadInput { call, agent: Some(AgentId::from(agent)), fields: [(field.0.to_owned(), field.1.to_owned())].into() };
+    let lead = LeadInput {
+        call,
+        agent: Some(AgentId::from(agent)),
+        fields: [(field.0.to_owned(), field.1.to_owned())].into(),
+    };
     crm(world, CrmChange::Lead(Box::new(lead)))
 }
 

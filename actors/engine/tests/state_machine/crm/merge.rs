@@ -13,11 +13,11 @@ use strowger_model::outbound::task::{NewTask, read_opt_out};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::time::TimeMs;
 
-use crate::crm::cases::{cases_in, case_for_lee, open, completed_call};
+use crate::crm::cases::{case_for_lee, cases_in, completed_call, open};
 use crate::crm::customers::{LEE, batch, crm, import, profile, put, rows_of};
 use crate::crm::segmentation::assert_totals_consistent;
 use crate::harness::{World, expect_rejection, site, tenant};
-use crate::outbound::tasks::{check_counts, task, new_task, world_with};
+use crate::outbound::tasks::{check_counts, new_task, task, world_with};
 
 const OTHER: &str = "+8613800138000";
 
@@ -223,7 +223,8 @@ fn syncing_unmerged_source_rows_keeps_both_numbers() {
 #[test]
 fn merge_prefers_the_task_with_a_scheduled_callback() {
     let (mut world, [lee_task, lea_task]) = world_with_duplicates();
-    let reschedule = TaskChange::Reschedule { task: lee_task, at: TimeMs(world.now + 3_600_000), agent: Some("amy".into()) };
+    let reschedule =
+        TaskChange::Reschedule { task: lee_task, at: TimeMs(world.now + 3_600_000), agent: Some("amy".into()) };
     assert_eq!(crm(&mut world, CrmChange::Task(reschedule)), Reply::Done);
     merge(&mut world, "lee", "lea");
     let states = [lee_task, lea_task].map(|id| task(&world, id).state.is_open());

@@ -19,7 +19,7 @@ use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{AgentId, CallId, CustomerId};
 use strowger_model::limits::{DAY_MS, SEGMENTATION_BATCH};
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::site::{SegmentSpec, Site, ValueType, ValueSpec};
+use strowger_model::site::{SegmentSpec, Site, ValueSpec, ValueType};
 use strowger_model::time::TimeMs;
 
 use crate::crm::customers::{LEE, batch, crm, import, profile, put, rows_of};
@@ -226,7 +226,8 @@ fn offer_result_is_stored_in_interaction_and_totals() {
     put(&mut world, profile("lee", &[LEE]));
     add_purchase(&mut world, "lee", "P1");
     add_purchase(&mut world, "lee", "P2");
-    let offer_action = |call: CallId, result: OfferResult| Action::Offer { call, agent: Some(AgentId::from("amy")), result };
+    let offer_action =
+        |call: CallId, result: OfferResult| Action::Offer { call, agent: Some(AgentId::from("amy")), result };
     let totals = |world: &World| {
         let counts = total_counts(&world.replica.rows, &tenant());
         let regular = |by_segment: &std::collections::BTreeMap<String, i64>| by_segment.get("regular").copied();

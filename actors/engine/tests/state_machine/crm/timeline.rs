@@ -3,7 +3,7 @@
 use strowger_model::command::{CrmChange, ImportBatch, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::formula::Formula;
-use strowger_model::crm::{Channel, Direction, Interaction, HistoricalContact};
+use strowger_model::crm::{Channel, Direction, HistoricalContact, Interaction};
 use strowger_model::ids::CampaignName;
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::Table;
@@ -12,8 +12,8 @@ use strowger_model::site::SegmentSpec;
 use crate::crm::cases;
 use crate::crm::customers::{LEE, batch, crm, import, profile, put, rows_of, timeline};
 use crate::harness::{World, site, tenant};
-use crate::outbound::tasks::{add, set_outcome, complete_call, world_with};
-use crate::voicemail::mailbox::{voicemail_site, leave_message};
+use crate::outbound::tasks::{add, complete_call, set_outcome, world_with};
+use crate::voicemail::mailbox::{leave_message, voicemail_site};
 
 #[test]
 fn voicemail_has_its_own_timeline_channel() {
@@ -60,7 +60,12 @@ fn imported_contact_affects_segments_but_not_stats() {
     let stats_tables = [Table::Cdr, Table::Stats, Table::Interval];
     let stats = rows_of(&world.replica.rows, &stats_tables);
     let from_call = timeline(&world, "lee").remove(0);
-    let past = Interaction { id: HistoricalContact::id("7"), at: from_call.at.before(DAY_MS), call: None, ..from_call.clone() };
+    let past = Interaction {
+        id: HistoricalContact::id("7"),
+        at: from_call.at.before(DAY_MS),
+        call: None,
+        ..from_call.clone()
+    };
     let file = |contact: &Interaction| ImportBatch {
         count: 1,
         restart: true,

@@ -9,7 +9,7 @@ use strowger_model::desktop::session::WrapUpDraft;
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::time::TimeMs;
 
-use crate::crm::cases::{self, case, cases_in, case_for_lee, open};
+use crate::crm::cases::{self, case, case_for_lee, cases_in, open};
 use crate::crm::customers::{LEE, crm, profile, put};
 use crate::harness::{World, agent_key, ended, expect_rejection};
 use crate::outbound::tasks::world_with;

@@ -7,8 +7,8 @@ use strowger_model::command::{Action, Rejection, Reply};
 use strowger_model::ids::AgentId;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 
-use crate::harness::{Phone, World, agent_key, held, expect_rejection};
-use crate::pbx::transfer::{leg_audio, phones, establish_call};
+use crate::harness::{Phone, World, agent_key, expect_rejection, held};
+use crate::pbx::transfer::{establish_call, leg_audio, phones};
 
 fn amy() -> Option<AgentId> {
     Some(AgentId::from("amy"))

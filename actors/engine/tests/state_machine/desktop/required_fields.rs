@@ -8,7 +8,7 @@ use strowger_model::ids::CallId;
 use strowger_model::limits::OUTCOME_WAIT_MS;
 use strowger_model::site::Site;
 
-use crate::crm::cases::{self, site_with_outcomes, completed_call};
+use crate::crm::cases::{self, completed_call, site_with_outcomes};
 use crate::crm::customers::{LEE, crm, profile, put};
 use crate::harness::{World, site};
 use crate::rows::Replica;

@@ -14,7 +14,7 @@ use strowger_model::site::{
     AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RouteSpec, Site, TrunkSpec, WeightedEntry,
 };
 
-use crate::harness::{Phone, World, caller, refused_by_one_address, no_response, site, tenant};
+use crate::harness::{Phone, World, caller, no_response, refused_by_one_address, site, tenant};
 use crate::trunk::channels::assert_restart_preserves_state;
 
 const URI_A: &str = "sip:112@127.0.0.81:5060";

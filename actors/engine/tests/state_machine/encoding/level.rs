@@ -10,7 +10,7 @@ use strowger_model::ports::{FEATURE_LEVEL, Machine, Proposal, RequestId, Table};
 use strowger_state::SharedState;
 
 use crate::harness::World;
-use crate::rows::{Replica, MemRows, WakeRecorder};
+use crate::rows::{MemRows, Replica, WakeRecorder};
 
 const NEXT: u32 = FEATURE_LEVEL + 1;
 

@@ -27,7 +27,10 @@ impl Visitor for StoredRows<'_> {
             let location = format!("{}: {:?} {}", self.1, table.table, key.escape_ascii());
             let row = table.decode(key, value).expect(&location);
             assert!(state.has_level(table.level), "{location} predates its level");
-            assert!(table.key_of(&row).is_none_or(|declared| declared.bytes() == *key), "{location} declares another key");
+            assert!(
+                table.key_of(&row).is_none_or(|declared| declared.bytes() == *key),
+                "{location} declares another key"
+            );
             if matches!(table.retention, Retention::Cascade(_) | Retention::WithParent) {
                 let mut parents = state
                     .sites
@@ -83,7 +86,10 @@ fn summary() -> Vec<(Table, u32, String)> {
 #[test]
 fn each_table_is_declared_once_with_its_release_level() {
     let (declared, sealed) = (summary(), releases::sealed_level());
-    assert_eq!(declared.len(), tables::all().map(|declaration| declaration.table()).collect::<std::collections::BTreeSet<_>>().len());
+    assert_eq!(
+        declared.len(),
+        tables::all().map(|declaration| declaration.table()).collect::<std::collections::BTreeSet<_>>().len()
+    );
     let file = format!("../../tests/fixtures/level-{sealed}/tables.txt");
     let released = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect("a fixture");
     for (table, level, _) in declared {

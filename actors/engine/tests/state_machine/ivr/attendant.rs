@@ -8,7 +8,7 @@ use strowger_model::ivr::text::SpokenPart;
 use strowger_model::site::{ClientSpec, DirectoryStep, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, NamePart, Site};
 
 use crate::harness::World;
-use crate::ivr::menu::{answer_prompt, flow, menu_site, number, destination, enter_digits, world};
+use crate::ivr::menu::{answer_prompt, destination, enter_digits, flow, menu_site, number, world};
 
 fn extension_spec<'s>(site: &'s mut Site, number: &str) -> &'s mut ExtensionSpec {
     site.extensions.entry(Extension::from(number)).or_default()
@@ -97,8 +97,10 @@ fn direct_dial_resumes_or_restarts_after_failover() {
     ] {
         let mut collector = DigitCollector::default();
         collector.resume(collected);
-        let answer =
-            digits.chars().filter_map(DtmfDigit::parse).find_map(|digit| collector.push_digit(digit, Some(&expected_input)));
+        let answer = digits
+            .chars()
+            .filter_map(DtmfDigit::parse)
+            .find_map(|digit| collector.push_digit(digit, Some(&expected_input)));
         let answer = answer.or_else(|| collector.on_timeout(&expected_input));
         assert_eq!(answer, Some(CollectedInput::Answer(expected)), "{collected} {digits}");
     }

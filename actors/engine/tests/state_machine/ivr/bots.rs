@@ -8,7 +8,7 @@ use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::site::{BotStep, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec};
 
 use crate::harness::World;
-use crate::ivr::menu::{extension, flow, number, destination, queue, audio_prompt, world};
+use crate::ivr::menu::{audio_prompt, destination, extension, flow, number, queue, world};
 
 fn site() -> Site {
     let mut site = crate::site::site();

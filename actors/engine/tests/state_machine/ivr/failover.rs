@@ -13,7 +13,7 @@ use strowger_model::site::{
 use strowger_model::voicemail::mailbox::MailboxAudio;
 
 use crate::harness::World;
-use crate::ivr::menu::{flow, number, audio_prompt};
+use crate::ivr::menu::{audio_prompt, flow, number};
 use crate::ivr::spoken_answers::{answer_current_prompt, record_step};
 use crate::pbx::consult::dial_in_call;
 use crate::pbx::transfer::hang_up;
@@ -177,7 +177,8 @@ fn every_ivr_step_resumes_after_failover() {
         assert_eq!(after.stage, before.0.stage, "{step}");
         assert_eq!(caller_audio(&world, call), before.1, "{step}");
         let recorded_after = world.observed[&call].recorded_legs.clone();
-        let recordings = [&recorded, &recorded_after].map(|recorded| recorded.as_ref().map(|recorded| recorded.recording));
+        let recordings =
+            [&recorded, &recorded_after].map(|recorded| recorded.as_ref().map(|recorded| recorded.recording));
         assert_eq!(recordings[0], recordings[1], "{step}");
         let is_recording = matches!(before.1, Audio::Mailbox(MailboxAudio::Tone, _));
         assert_eq!(recorded.is_some(), is_recording, "{step}");

@@ -15,7 +15,7 @@ use strowger_model::site::{
 };
 
 use crate::harness::{World, tenant};
-use crate::ivr::menu::{answer_prompt, extension, flow, number, destination, queue, audio_prompt, enter_digits, world};
+use crate::ivr::menu::{answer_prompt, audio_prompt, destination, enter_digits, extension, flow, number, queue, world};
 use crate::site::site;
 
 fn orders_lookup(host: &str) -> LookupSpec {

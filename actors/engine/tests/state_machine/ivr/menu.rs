@@ -15,7 +15,7 @@ use strowger_model::site::{
 };
 
 use crate::harness::World;
-use crate::pbx::transfer::{leg_audio, refer, establish_call};
+use crate::pbx::transfer::{establish_call, leg_audio, refer};
 use crate::site::site;
 
 // Prompts, identified by the first byte of their blob ID.
@@ -47,7 +47,14 @@ pub fn audio_prompt(byte: u8) -> Prompt {
 }
 
 fn collect_step(byte: u8, digits: DigitRule, otherwise: IvrTarget) -> FlowStep {
-    FlowStep::Collect(CollectSpec { accept: Vec::new(), prompt: audio_prompt(byte), digits, wait_ms: 5_000, tries: 2, otherwise })
+    FlowStep::Collect(CollectSpec {
+        accept: Vec::new(),
+        prompt: audio_prompt(byte),
+        digits,
+        wait_ms: 5_000,
+        tries: 2,
+        otherwise,
+    })
 }
 
 pub fn number(target: Target) -> NumberSpec {

@@ -12,9 +12,9 @@ use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::site::{RecordRule, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 
-use crate::harness::{World, held, expect_rejection, site};
+use crate::harness::{World, expect_rejection, held, site};
 use crate::pbx::consult::dial_in_call;
-use crate::pbx::transfer::{hang_up, leg_audio, phones, establish_call};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones};
 
 /// The feature code that starts card number capture.
 pub const CODE: &str = "*6";

@@ -16,7 +16,7 @@ use strowger_model::site::{
 use strowger_model::voicemail::mailbox::MailboxAudio;
 
 use crate::harness::{World, tenant};
-use crate::ivr::menu::{extension, flow, number, destination, queue, audio_prompt, world};
+use crate::ivr::menu::{audio_prompt, destination, extension, flow, number, queue, world};
 use crate::pbx::transfer::{hang_up, leg_audio};
 use crate::site::site;
 
@@ -76,8 +76,12 @@ fn speak_for(world: &mut World, call: CallId, ms: u64) {
 /// Reports the recording as replicated, with the result of silence detection.
 fn confirm_stored(world: &mut World, call: CallId, is_silent: bool) -> RecordingId {
     let pending = world.row(call).replicating_recording().expect("a recording awaits replication");
-    let stored =
-        Observation::AudioStored { leg: world.caller_leg(call), recording: pending.recording, is_replicated: true, is_silent };
+    let stored = Observation::AudioStored {
+        leg: world.caller_leg(call),
+        recording: pending.recording,
+        is_replicated: true,
+        is_silent,
+    };
     world.observe(call, vec![stored]);
     world.run();
     pending.recording
@@ -143,7 +147,10 @@ fn silent_caller_is_reprompted_then_routed_to_fallback() {
 
 #[test]
 fn caller_reviews_recording_before_voicemail_delivery() {
-    let step = RecordStep { review_prompt: Some(audio_prompt(REVIEW_PROMPT)), ..record_step(Some(RecordingOwner::Mailbox("support".into()))) };
+    let step = RecordStep {
+        review_prompt: Some(audio_prompt(REVIEW_PROMPT)),
+        ..record_step(Some(RecordingOwner::Mailbox("support".into())))
+    };
     let mut world = world(recording_site(step));
     let call = world.call("+4930555", "5001");
     speak_for(&mut world, call, 4_000);
@@ -263,7 +270,8 @@ fn recording_is_kept_when_the_caller_hangs_up() {
 fn recording_quota_is_bounded_and_guests_get_half() {
     let step = RecordStep { max_duration_ms: limits::RECORDED_ANSWERS_TOTAL_MS / 2, ..record_step(None) };
     let mut world = world(recording_site(step));
-    for (from, is_recorded) in [("+4930555", true), ("claims +4930556", false), ("+4930557", true), ("+4930558", false)] {
+    for (from, is_recorded) in [("+4930555", true), ("claims +4930556", false), ("+4930557", true), ("+4930558", false)]
+    {
         let call = world.call(from, "5001");
         answer_current_prompt(&mut world, call, MenuAnswer::NoInput);
         assert_eq!(world.row(call).caller_recording().is_some(), is_recorded, "{from}");

@@ -46,7 +46,8 @@ fn tts_site() -> Site {
         tries: 2,
         otherwise: IvrTarget::HangUp,
     };
-    let steps = vec![FlowStep::Collect(collect), FlowStep::Play(prompt(3, Some(text()))), FlowStep::Go(IvrTarget::HangUp)];
+    let steps =
+        vec![FlowStep::Collect(collect), FlowStep::Play(prompt(3, Some(text()))), FlowStep::Go(IvrTarget::HangUp)];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),

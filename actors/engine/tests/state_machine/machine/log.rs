@@ -12,7 +12,7 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal, RequestId, RowsRead, T
 use strowger_state::{SharedState, Wake};
 
 use crate::harness::{Phone, World, caller, tenant};
-use crate::rows::{Replica, MemRows, WakeRecorder};
+use crate::rows::{MemRows, Replica, WakeRecorder};
 
 fn request(node: u64, incarnation: u64, sequence: u64) -> RequestId {
     RequestId { node, incarnation, sequence }

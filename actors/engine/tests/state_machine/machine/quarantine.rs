@@ -86,7 +86,8 @@ fn only_the_panicking_command_is_dropped_on_every_replica() {
 fn transient_panic_leaves_no_trace() {
     let (mut world, mut healthy) = (World::with_agents(&["eve"]), World::with_agents(&["eve"]));
     let is_first = AtomicBool::new(true);
-    let panics = inject_panic(&mut world.replica, move |step| step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed));
+    let panics =
+        inject_panic(&mut world.replica, move |step| step.kind == ENTRY_FINISH && is_first.swap(false, Relaxed));
     world.call("1001", "4008");
     healthy.call("1001", "4008");
     assert_eq!(panics.load(Relaxed), 1);

@@ -27,8 +27,8 @@ use strowger_model::site::{
 };
 use strowger_model::time::TimeMs;
 
+use crate::harness::{Phone, START_MS, World, address, answered, ended, held, site};
 use crate::proptest_config::cases;
-use crate::harness::{START_MS, Phone, World, address, answered, ended, held, site};
 use crate::rows::Replica;
 use crate::statistics::sums::check;
 
@@ -554,7 +554,11 @@ fn apply_step(world: &mut World, step: &Step) {
                 None => Action::DoNotDisturb { extension, on: when == 4 },
                 Some(when) => Action::Forward {
                     extension,
-                    request: ForwardRequest { replace_all: false, changes: vec![ForwardChange { when, to }], no_answer_ms: None },
+                    request: ForwardRequest {
+                        replace_all: false,
+                        changes: vec![ForwardChange { when, to }],
+                        no_answer_ms: None,
+                    },
                 },
             });
         }

@@ -7,7 +7,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::access::Author;
 
 use crate::crm::customers::{customer, profile};
-use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
+use crate::crm::erasure::{assert_not_mentioned, erase_as_previewed};
 use crate::harness::{World, tenant};
 
 const ADMIN: Author = Author::Admin { renewals: 0 };

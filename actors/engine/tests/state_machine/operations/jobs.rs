@@ -54,7 +54,10 @@ fn event_stays_queued_beyond_the_log_and_then_fails() {
     sweep_after(&mut world, DAY_MS * 11 / 10);
     assert!(world.events().iter().all(|event| event.kind != "call.ended"));
     let row = job_rows(&world, JobKind::Webhook).remove(0);
-    assert_eq!((row.status.state, row.event.expect("the job holds a copy of the event").kind.as_str()), (JobState::Pending, "call.ended"));
+    assert_eq!(
+        (row.status.state, row.event.expect("the job holds a copy of the event").kind.as_str()),
+        (JobState::Pending, "call.ended")
+    );
     sweep_after(&mut world, DAY_MS * 21 / 10);
     let row = job_rows(&world, JobKind::Webhook).remove(0);
     assert_eq!((row.status.error.as_str(), row.event), (EXPIRED, None));

@@ -8,11 +8,11 @@ use strowger_model::time::TimeMs;
 use strowger_state::operations::restore_commands;
 
 use crate::acd::callback;
-use crate::acd::callback::{attempt, sign_in_bob, request_callback};
+use crate::acd::callback::{attempt, request_callback, sign_in_bob};
 use crate::crm::customers::LEE;
 use crate::harness::{World, tenant};
 use crate::outbound::{agentless, tasks};
-use crate::voicemail::mailbox::{voicemail_site, leave_message};
+use crate::voicemail::mailbox::{leave_message, voicemail_site};
 
 /// Continues as a restored cluster of one node.
 pub fn restore(world: &mut World) {

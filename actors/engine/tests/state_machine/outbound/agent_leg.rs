@@ -10,7 +10,7 @@ use strowger_model::site::DiallingMode;
 
 use crate::crm::customers::{LEE, profile, put};
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{add, start_task, customer_leg, complete_call, world_with};
+use crate::outbound::tasks::{add, complete_call, customer_leg, start_task, world_with};
 
 /// The command that assigns amy the next task.
 fn next_task_command(is_auto_dialled: bool) -> Command {

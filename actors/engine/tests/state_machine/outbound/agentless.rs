@@ -21,7 +21,9 @@ use strowger_model::time::TimeMs;
 
 use crate::acd::survey::question;
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{add, start_task, change, check_counts, set_outcome, customer_leg, complete_call, task, new_task, world_with};
+use crate::outbound::tasks::{
+    add, change, check_counts, complete_call, customer_leg, new_task, set_outcome, start_task, task, world_with,
+};
 
 const HOUR: u64 = 3_600_000;
 
@@ -31,8 +33,10 @@ fn number(n: u32) -> String {
 
 pub fn ivr_campaign(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
     world_with(|site, spec| {
-        site.flows
-            .insert("poll".into(), FlowSpec::new(vec![question("age"), question("score"), FlowStep::Go(IvrTarget::HangUp)]));
+        site.flows.insert(
+            "poll".into(),
+            FlowSpec::new(vec![question("age"), question("score"), FlowStep::Go(IvrTarget::HangUp)]),
+        );
         (spec.dialling_mode, spec.content.per_minute) = (DiallingMode::Agentless, 1_200);
         spec.content.creative.flow = Some("poll".into());
         spec.content.questions = vec!["age".to_owned(), "score".to_owned()];
@@ -100,7 +104,10 @@ fn apply_conversation_change(world: &mut World, change: ConversationChange) -> V
 }
 
 fn claim(world: &mut World) -> Vec<MessageId> {
-    apply_conversation_change(world, ConversationChange::Claim { account: account(), max: 64, lease_ms: HOUR, resend: false })
+    apply_conversation_change(
+        world,
+        ConversationChange::Claim { account: account(), max: 64, lease_ms: HOUR, resend: false },
+    )
 }
 
 #[test]

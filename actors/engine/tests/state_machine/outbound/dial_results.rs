@@ -19,7 +19,8 @@ use crate::crm::customers::{crm, profile, put};
 use crate::crm::erasure;
 use crate::harness::{World, ended, tenant};
 use crate::outbound::tasks::{
-    add, start_task, change, check_counts, set_outcome, customer_leg, office_hours, answer_agent_leg, complete_call, task, new_task, world_with,
+    add, answer_agent_leg, change, check_counts, complete_call, customer_leg, new_task, office_hours, set_outcome,
+    start_task, task, world_with,
 };
 
 const NUMBERS: [&str; 3] = ["+861062345670", "+861062345671", "+861062345672"];

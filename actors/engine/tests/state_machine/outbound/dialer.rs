@@ -15,7 +15,7 @@ use strowger_model::pbx::business_hours::Span;
 use strowger_model::site::DiallingMode;
 
 use crate::harness::{START_MS, World, tenant};
-use crate::outbound::tasks::{add, start_task, change, customer_leg, answer_agent_leg, task, world_with};
+use crate::outbound::tasks::{add, answer_agent_leg, change, customer_leg, start_task, task, world_with};
 
 const LEE: &str = "+861062345678";
 const MESSAGE: BlobId = BlobId([9; 32]);

@@ -14,7 +14,9 @@ use strowger_model::pbx::business_hours::{HoursSpec, Span};
 
 use crate::crm::erasure;
 use crate::harness::{World, tenant};
-use crate::outbound::tasks::{add, change, check_counts, set_outcome, customer_leg, answer_agent_leg, complete_call, task, new_task, world_with};
+use crate::outbound::tasks::{
+    add, answer_agent_leg, change, check_counts, complete_call, customer_leg, new_task, set_outcome, task, world_with,
+};
 use crate::rows::Replica;
 
 fn world() -> World {
@@ -266,9 +268,11 @@ fn row_without_a_number_closes_the_lead_by_id() {
 
 #[test]
 fn lead_on_two_lists_is_dialled_from_the_active_one() {
-    for stop in
-        [ListChange::Delete, settings_change(|list| list.expiry = Some(ListExpiry::Now)), settings_change(|list| list.is_paused = Some(true))]
-    {
+    for stop in [
+        ListChange::Delete,
+        settings_change(|list| list.expiry = Some(ListExpiry::Now)),
+        settings_change(|list| list.is_paused = Some(true)),
+    ] {
         for (stopped, dialled) in [(0, 2), (1, 1)] {
             let mut world = world();
             import(&mut world, "nov", [named_lead("Ann Lee", 1)]);

@@ -6,7 +6,7 @@ use strowger_model::command::{LeadBatch, NewLead, Reply, TaskChange, TaskReply};
 use strowger_model::site::{CampaignSpec, DiallingMode};
 
 use crate::harness::World;
-use crate::outbound::tasks::{change, customer_leg, answer_agent_leg, new_task, world_with};
+use crate::outbound::tasks::{answer_agent_leg, change, customer_leg, new_task, world_with};
 
 /// The campaigns `check`, with weight 1, and `other`, with weight 2.
 fn two_campaigns(mode: DiallingMode) -> World {

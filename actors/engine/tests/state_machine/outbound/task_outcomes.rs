@@ -10,7 +10,9 @@ use strowger_model::outbound::task::read_opt_out;
 
 use crate::crm::customers::LEE;
 use crate::harness::{ended, tenant};
-use crate::outbound::tasks::{add, start_task, check_counts, set_outcome, customer_leg, answer_agent_leg, complete_call, task, world_with};
+use crate::outbound::tasks::{
+    add, answer_agent_leg, check_counts, complete_call, customer_leg, set_outcome, start_task, task, world_with,
+};
 
 #[test]
 fn outcome_is_required_despite_failover_at_hangup() {

@@ -22,8 +22,8 @@ use strowger_model::time::TimeMs;
 use strowger_state::outbound::dialer::next_task_due;
 
 use crate::crm::customers::{crm, profile, put};
-use crate::proptest_config::cases;
 use crate::harness::{START_MS, World, expect_rejection, site, tenant};
+use crate::proptest_config::cases;
 use crate::rows::Replica;
 
 const LEE: &str = "+861062345678";

@@ -9,7 +9,7 @@ use strowger_model::ids::{Extension, NodeId, TenantKey};
 use strowger_model::limits;
 use strowger_model::pbx::subscription::{Subscribe, SubscriptionRow};
 use strowger_model::ports::{Proposal, RequestId};
-use strowger_state::pbx::presence::ExtensionState::{Idle, Ringing, InUse};
+use strowger_state::pbx::presence::ExtensionState::{Idle, InUse, Ringing};
 use strowger_state::pbx::presence::{ExtensionActivity, ExtensionState};
 use strowger_state::{State, Wake};
 
@@ -111,7 +111,13 @@ fn subscription_is_refreshed_and_expires() {
     let first = subscriptions(&world).remove(0);
     world.advance(500_000);
     let renewal = |cseq: u32, expires_s: u32| {
-        Command::Subscribe(Subscribe { cseq, expires_s, dialog: vec![8], is_renewal: true, ..subscribe_request("a", "1002") })
+        Command::Subscribe(Subscribe {
+            cseq,
+            expires_s,
+            dialog: vec![8],
+            is_renewal: true,
+            ..subscribe_request("a", "1002")
+        })
     };
     assert_eq!(world.propose(renewal(2, 600)), Reply::Done);
     let second = subscriptions(&world).remove(0);

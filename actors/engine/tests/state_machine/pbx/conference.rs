@@ -9,9 +9,9 @@ use strowger_model::command::{Action, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::limits;
 
-use crate::harness::{World, held, expect_rejection};
+use crate::harness::{World, expect_rejection, held};
 use crate::pbx::consult::dial_in_call;
-use crate::pbx::transfer::{hang_up, leg_audio, phones, refer, establish_call, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfers};
 
 /// Asserts that these legs hear each other and nothing else.
 pub fn assert_all_connected(world: &World, call: CallId, legs: &[LegId]) {

@@ -9,7 +9,7 @@ use strowger_model::ids::{CallId, Extension, LegId};
 use strowger_model::limits;
 
 use crate::harness::{Phone, World, expect_rejection};
-use crate::pbx::transfer::{hang_up, leg_audio, phones, refer, establish_call, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfers};
 
 /// Dials `digits` during a call.
 pub fn dial_in_call(world: &mut World, call: CallId, leg: LegId, digits: &str) {
@@ -48,7 +48,8 @@ fn attended_transfer_by_feature_code() {
     for caller_consults in [false, true] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
-        let (transferor, transferee, number) = if caller_consults { (caller, callee, "1001") } else { (callee, caller, "1002") };
+        let (transferor, transferee, number) =
+            if caller_consults { (caller, callee, "1001") } else { (callee, caller, "1002") };
         dial_in_call(&mut world, call, transferor, "*2");
         assert_eq!(world.call_state(call), "held");
         assert_hold_music(&world, call, transferee);

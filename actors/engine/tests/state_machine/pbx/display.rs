@@ -12,7 +12,7 @@ use strowger_state::call::connected_party::PresentedParty;
 
 use crate::call::join::attended_transfer;
 use crate::harness::{World, redirected, site, tenant};
-use crate::pbx::transfer::{refer, establish_call};
+use crate::pbx::transfer::{establish_call, refer};
 
 const LEE: &str = "+861062345678";
 

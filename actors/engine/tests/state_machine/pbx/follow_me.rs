@@ -14,7 +14,7 @@ use strowger_model::site::{
 };
 
 use crate::harness::{World, agent_spec, no_response, tenant};
-use crate::pbx::transfer::{leg_audio, refer, establish_call};
+use crate::pbx::transfer::{establish_call, leg_audio, refer};
 use crate::trunk::channels::{A1, A2, B1, assert_restart_preserves_state, two_trunks};
 
 const MOBILE: &str = "95550";
@@ -181,7 +181,8 @@ fn invalid_lists_are_rejected() {
 
 #[test]
 fn extension_call_limits_apply() {
-    let mut world = world_with_mobile(|site| site.extensions.get_mut(&"1008".into()).expect("an extension").calls_out = Some(1));
+    let mut world =
+        world_with_mobile(|site| site.extensions.get_mut(&"1008".into()).expect("an extension").calls_out = Some(1));
     set_follow_me(&mut world, "1008", &[MOBILE, "95551"], 0);
     let calls = [world.call("1005", "1008"), world.call("1006", "1008")];
     assert_eq!(live_targets(&world, calls[0]), [DESK, A1]);
@@ -204,7 +205,8 @@ fn lists_and_diverted_mobiles_do_not_loop() {
 #[test]
 fn external_targets_fail_over_between_trunks_and_count_once() {
     for to in ["1008", "600", "4008"] {
-        let mut world = world_with_mobile(|site| site.trunks.values_mut().for_each(|trunk| trunk.limits.calls_per_hour = Some(1)));
+        let mut world =
+            world_with_mobile(|site| site.trunks.values_mut().for_each(|trunk| trunk.limits.calls_per_hour = Some(1)));
         set_follow_me(&mut world, "1008", &[MOBILE], 0);
         world.sign_in("eve");
         let call = world.call("1005", to);
@@ -289,7 +291,8 @@ fn callback_waits_for_a_trunk_and_agent_confirmation() {
         let rules = site.queues.values_mut().filter_map(|queue| queue.treatment.callback.as_mut());
         rules.for_each(|rule| rule.first = CallbackOrder::Agent);
     });
-    let enable = |world: &mut World, on| ["a", "b"].map(|name| world.act(Action::EnableTrunk { trunk: name.into(), on }));
+    let enable =
+        |world: &mut World, on| ["a", "b"].map(|name| world.act(Action::EnableTrunk { trunk: name.into(), on }));
     let first = world.call("1005", "4008");
     let caller = world.caller_leg(first);
     press(&mut world, first, caller, '1');

@@ -8,7 +8,7 @@ use strowger_model::ids::{CallId, Extension, MailboxName};
 use strowger_model::limits;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 
-use crate::harness::{Phone, World, redirected, expect_rejection, site, tenant};
+use crate::harness::{Phone, World, expect_rejection, redirected, site, tenant};
 use crate::voicemail::mailbox::voicemail_site;
 
 /// Phones at 1001 to 1006; 1005 has two.

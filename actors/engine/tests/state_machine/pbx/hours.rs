@@ -199,8 +199,11 @@ fn hours_override_applies_until_it_expires() {
     assert!(matches!(expect_rejection(&past), Rejection::Conflict(_)));
     let too_long = override_hours(&mut world, Some(true), 400 * DAY);
     assert!(matches!(expect_rejection(&too_long), Rejection::Conflict(_)));
-    let unknown =
-        world.act(Action::OverrideHours { hours: HoursName::from("other"), open: Some(true), until: TimeMs(world.now + 1) });
+    let unknown = world.act(Action::OverrideHours {
+        hours: HoursName::from("other"),
+        open: Some(true),
+        until: TimeMs(world.now + 1),
+    });
     assert!(matches!(expect_rejection(&unknown), Rejection::NotFound(_)));
 }
 

@@ -9,7 +9,7 @@ use strowger_model::site::{AfterHoursAction, Target};
 
 use crate::harness::{World, tenant};
 use crate::pbx::blf::{subscribe, was_woken};
-use crate::pbx::hours::{apply, routed_queue, override_hours, site_with, open_times};
+use crate::pbx::hours::{apply, open_times, override_hours, routed_queue, site_with};
 
 const HOUR: u64 = 3_600_000;
 

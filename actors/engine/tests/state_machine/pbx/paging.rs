@@ -8,7 +8,7 @@ use strowger_model::limits;
 use strowger_model::site::PageSpec;
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{leg_audio, establish_call};
+use crate::pbx::transfer::{establish_call, leg_audio};
 
 /// 1004 is on DND, 1005 is in a call, and 1003 opts out of intercom.
 fn world_with_paging() -> World {

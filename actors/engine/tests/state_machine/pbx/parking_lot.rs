@@ -12,7 +12,7 @@ use strowger_model::pbx::parking::ParkSpec;
 use crate::call::join::attended_transfer;
 use crate::harness::{World, answered, ended, held, site};
 use crate::pbx::blf::{subscribe, was_woken};
-use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call, transfer_status};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer, transfer_status};
 
 fn world_with_parking_lot(announce_call: bool) -> World {
     let mut site = site();

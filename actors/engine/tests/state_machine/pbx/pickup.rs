@@ -11,8 +11,8 @@ use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::site::Site;
 
 use crate::call::join::attended_transfer;
-use crate::harness::{World, answered, ended, held, expect_rejection, site};
-use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call, transfer_status, transfers};
+use crate::harness::{World, answered, ended, expect_rejection, held, site};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer, transfer_status, transfers};
 
 /// Parking slots 701 and 702, and a pickup group of 1001 to 1003.
 fn pickup_site() -> Site {
@@ -366,7 +366,9 @@ fn transfer_action_transfers_either_party() {
 
 #[test]
 fn transfer_action_reaches_every_kind_of_destination() {
-    for (to, expected_state) in [("1003", "transferring"), ("05550", "transferring"), ("4009", "queued"), ("701", "parked")] {
+    for (to, expected_state) in
+        [("1003", "transferring"), ("05550", "transferring"), ("4009", "queued"), ("701", "parked")]
+    {
         let mut world = phones();
         let (call, caller, _) = establish_call(&mut world, "1005", "1002");
         let transfer = Action::Transfer { call, to: to.to_string(), by: None };

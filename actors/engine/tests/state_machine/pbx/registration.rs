@@ -8,7 +8,7 @@ use strowger_model::limits;
 use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
 
-use crate::harness::{World, flow, expect_rejection, tenant};
+use crate::harness::{World, expect_rejection, flow, tenant};
 
 fn bindings(reply: &Reply) -> Vec<(String, u64)> {
     match reply {

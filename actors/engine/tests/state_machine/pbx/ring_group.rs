@@ -174,7 +174,8 @@ fn forward_to_a_group_records_the_forwarder() {
     assert_eq!(ringing_extensions(&world, call).len(), 3);
     world.caller_hangs_up(call);
     let segments = world.cdr(call).segments;
-    let is_forwarded = |segment: &strowger_model::call::segment::Segment| segment.forwarded_by == [Extension::from("1005")];
+    let is_forwarded =
+        |segment: &strowger_model::call::segment::Segment| segment.forwarded_by == [Extension::from("1005")];
     assert!(segments.iter().all(is_forwarded), "{segments:#?}");
 }
 

@@ -12,7 +12,7 @@ use strowger_model::site::RoomSpec;
 
 use crate::harness::{Phone, World, answered, expect_rejection, site};
 use crate::pbx::conference::assert_all_connected;
-use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call, transfer_status, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer, transfer_status, transfers};
 
 /// Phones at 1001 to 1006, a room for three at 7000, and personal rooms at 7100.
 fn world_with_rooms(pin: Option<&str>) -> World {
@@ -274,7 +274,8 @@ fn room_cannot_be_entered_by_monitoring_or_invitation() {
     let mut world = world_with_rooms(Some("1234"));
     let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
     world.phones.insert("sip:1006@desk".into(), Phone::Answers);
-    let monitor = Action::Monitor { call, extension: Extension::from("1006"), mode: MonitorMode::Listen, whisper_to: None };
+    let monitor =
+        Action::Monitor { call, extension: Extension::from("1006"), mode: MonitorMode::Listen, whisper_to: None };
     assert_eq!(world.act(monitor.clone()), Reply::Done);
     world.run();
     assert_eq!(world.row(call).monitors.len(), 1);

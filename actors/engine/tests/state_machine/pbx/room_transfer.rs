@@ -10,7 +10,7 @@ use crate::harness::{World, site};
 use crate::pbx::conference::assert_all_connected;
 use crate::pbx::consult::dial_in_call;
 use crate::pbx::moderator::join_room;
-use crate::pbx::transfer::{hang_up, establish_call, transfer_status, transfers};
+use crate::pbx::transfer::{establish_call, hang_up, transfer_status, transfers};
 
 fn world_with_room(is_moderated: bool) -> World {
     let mut site = site();

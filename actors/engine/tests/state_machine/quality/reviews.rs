@@ -125,7 +125,9 @@ fn supervisor(world: &mut World) -> Author {
 
 #[test]
 fn score_is_weighted_mean_unless_a_critical_criterion_fails() {
-    let grade = |ratings: &[u8]| scorecard().grade(&answers(ratings)).map(|grade| (grade.permille, grade.passed, grade.critical));
+    let grade = |ratings: &[u8]| {
+        scorecard().grade(&answers(ratings)).map(|grade| (grade.permille, grade.passed, grade.critical))
+    };
     assert_eq!(grade(&[1, 3, 1, 1]), Ok((1_000, true, false)));
     assert_eq!(grade(&[1, 2, 1, 1]), Ok((800, true, false)));
     assert_eq!(grade(&[1, 2, NA, 1]), Ok((750, false, false)));
@@ -215,7 +217,9 @@ fn revision_uses_the_original_scorecard_and_replaces_the_score() {
     assert!(!act(&mut world, sue, id, Act::DeleteComment(1)));
     assert!(act(&mut world, sue, id, score(&[1, 1, 1, 1], false)));
     assert!(!act(&mut world, ADMIN, id, score(&[1, 3, 1, 1], false)), "two reviewers raced");
-    configure(&mut world, |site, _| site.quality.scorecards.values_mut().for_each(|scorecard| scorecard.criteria.truncate(1)));
+    configure(&mut world, |site, _| {
+        site.quality.scorecards.values_mut().for_each(|scorecard| scorecard.criteria.truncate(1))
+    });
     assert_eq!(counted_scores(&world), [600]);
 
     let disputes = (0..=REVIEW_REPLIES).filter(|_| act(&mut world, sue, id, Act::Dispute("no".to_owned())));

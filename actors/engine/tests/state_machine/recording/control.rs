@@ -14,8 +14,8 @@ use strowger_model::site::{NumberSpec, RecordRule, RoomSpec, Site, Target};
 use strowger_state::Wake;
 
 use crate::call::join::attended_transfer;
-use crate::harness::{World, agent_key, held, expect_rejection, site, tenant};
-use crate::pbx::transfer::{hang_up, leg_audio, refer, establish_call};
+use crate::harness::{World, agent_key, expect_rejection, held, site, tenant};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer};
 
 const NOTICE: BlobId = BlobId([9; 32]);
 

@@ -15,7 +15,7 @@ use strowger_model::site::{NumberSpec, RecordRule, RingGroupSpec, RoomSpec, Targ
 use crate::harness::{World, site};
 use crate::pbx::consult::dial_in_call;
 use crate::pbx::moderator::join_room;
-use crate::pbx::transfer::{hang_up, refer, establish_call};
+use crate::pbx::transfer::{establish_call, hang_up, refer};
 
 /// Extension 1001 has `caller_rule`; 1002, the group at 600, the route and the room at 7000 have `record`.
 fn world_with_rules(caller_rule: Option<RecordRule>, record: Option<RecordRule>) -> World {

@@ -17,8 +17,12 @@ const ATTACKER: &str = "198.51.100.7";
 const OFFICE: &str = "127.0.0.9";
 
 fn report_suspect(world: &mut World, source: &str, account: Option<&str>, cause: BanReason) {
-    let suspect =
-        Suspect { source: source.parse().expect("an address"), account: account.map(str::to_string), cause, count: 100 };
+    let suspect = Suspect {
+        source: source.parse().expect("an address"),
+        account: account.map(str::to_string),
+        cause,
+        count: 100,
+    };
     let reply = world.propose(Command::Suspects { node: NodeId(1), suspects: vec![suspect] });
     assert_eq!(reply, Reply::Done);
 }

@@ -7,7 +7,7 @@ use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::site::{EncryptionPolicy, ExtensionSpec, Site, TrunkSpec, WeightedEntry};
 use strowger_model::trunk::TrunkReachability;
 
-use crate::harness::{World, caller, flow, expect_rejection, site, tenant};
+use crate::harness::{World, caller, expect_rejection, flow, site, tenant};
 
 fn register(world: &mut World, transport: Transport, cseq: u32) -> Reply {
     let flow = flow(1, 5_062);

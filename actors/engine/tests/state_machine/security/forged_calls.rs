@@ -4,7 +4,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{AckProof, Cause, Disposition};
 use strowger_model::command::{CallArrived, Command, Observation, Reply};
 use strowger_model::ids::{CallId, Extension};
-use strowger_model::limits::{ACK_LATE_MS, ACK_ASSUMED_MS, OVER_LIMIT_CDRS, QUEUED_PER_EXTENSION};
+use strowger_model::limits::{ACK_ASSUMED_MS, ACK_LATE_MS, OVER_LIMIT_CDRS, QUEUED_PER_EXTENSION};
 use strowger_model::security::usage::UsageAnomaly;
 
 use crate::harness::{World, caller, tenant};

@@ -7,7 +7,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{CallArrived, Command, FailedLogins, Observation, Reply};
 use strowger_model::ids::{CallId, Extension, NodeId, QueueName};
-use strowger_model::limits::{FAILED_LOGINS_REPORTED, SILENT_GUEST_POLL_MS, GUEST_MEDIA_TIMEOUT_MS};
+use strowger_model::limits::{FAILED_LOGINS_REPORTED, GUEST_MEDIA_TIMEOUT_MS, SILENT_GUEST_POLL_MS};
 use strowger_model::site::{NumberSpec, Target};
 
 use crate::harness::{World, address, caller, site, tenant};
@@ -132,8 +132,9 @@ fn authenticated_callers_overtake_guests() {
     receive_media(&mut world, first);
     world.advance(60_000);
     let authenticated = world.call("+4930123", "4008");
-    let positions =
-        |world: &World| [first, authenticated].map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
+    let positions = |world: &World| {
+        [first, authenticated].map(|call| world.state(|state| state.queue_position(&state.calls[&call])))
+    };
     assert_eq!(positions(&world), [Some(2), Some(1)]);
     let priority = world.row(first).queue_entry.map(|entry| entry.base_priority());
     assert_eq!(priority, Some(0), "the displayed priority is unchanged");

@@ -13,11 +13,13 @@ use strowger_model::security::spending::{Limit, Payer, SpendingRow};
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};
 use strowger_model::time::TimeMs;
 
+use crate::harness::{Phone, World, caller, expect_rejection, redirected};
+use crate::pbx::transfer::{establish_call, refer};
 use crate::proptest_config::cases;
-use crate::harness::{Phone, World, caller, redirected, expect_rejection};
-use crate::pbx::transfer::{refer, establish_call};
 use crate::site::{address, site, tenant};
-use crate::trunk::channels::{A1, Step, is_trunk_leg, apply_step, refused_with, assert_restart_preserves_state, last_target, step, two_trunks};
+use crate::trunk::channels::{
+    A1, Step, apply_step, assert_restart_preserves_state, is_trunk_leg, last_target, refused_with, step, two_trunks,
+};
 
 /// A world with trunks `a` and `b`; `change` sets the limits.
 fn world_with_limits(change: impl FnOnce(&mut Site)) -> World {

@@ -12,7 +12,7 @@ use crate::cluster::clock;
 use crate::harness::{World, tenant};
 use crate::operations::removed::roll_back;
 use crate::security::access;
-use crate::voicemail::mailbox::{counts, voicemail_site, leave_message};
+use crate::voicemail::mailbox::{counts, leave_message, voicemail_site};
 
 fn apply(world: &mut World, site: Site) {
     let base = world.state(|state| state.sites[&tenant()].version);

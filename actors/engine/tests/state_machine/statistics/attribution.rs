@@ -24,7 +24,7 @@ use crate::clients::statements;
 use crate::crm::cases;
 use crate::harness::{World, tenant};
 use crate::outbound::{agentless, tasks};
-use crate::pbx::transfer::{hang_up, refer, establish_call};
+use crate::pbx::transfer::{establish_call, hang_up, refer};
 use crate::quality::reviews;
 use crate::recording::policy::answer_all;
 use crate::statistics::mixed_days::set_outcome;

@@ -8,7 +8,7 @@ use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Sub
 
 use crate::call::join::attended_transfer;
 use crate::harness::{START_MS, World, agent_key, held, queue_key, site};
-use crate::pbx::transfer::{hang_up, refer, establish_call};
+use crate::pbx::transfer::{establish_call, hang_up, refer};
 use crate::rows::Replica;
 
 fn queue(name: &str) -> Subject {

@@ -9,7 +9,7 @@ use strowger_model::ids::{CallId, NodeId};
 use strowger_model::pbx::transfer::HandlingPeriod;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::statistics::counted::{CountedEvent, OutcomeCounters};
-use strowger_model::statistics::counters::{StatsEvent, StatsCounters, Subject, interval_key, interval_start};
+use strowger_model::statistics::counters::{StatsCounters, StatsEvent, Subject, interval_key, interval_start};
 use strowger_state::State;
 
 use crate::harness::World;

@@ -4,7 +4,7 @@ use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop};
-use strowger_model::statistics::counters::{StatsEvent, Formula};
+use strowger_model::statistics::counters::{Formula, StatsEvent};
 use strowger_model::targets::canary::{CanaryRow, CanarySpec};
 use strowger_model::targets::metric::{Measurement, Metric, Sample};
 use strowger_model::targets::{Goal, TargetChange, TargetCheck, TargetSpec};

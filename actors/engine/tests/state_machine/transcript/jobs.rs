@@ -9,7 +9,7 @@ use strowger_model::transcript::card::mask_card_data;
 use strowger_model::transcript::text::{Phrase, TranscriptTokens, mask_digits};
 use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
-use crate::crm::erasure::{request_erasure, erasure_id, finish_erasure};
+use crate::crm::erasure::{erasure_id, finish_erasure, request_erasure};
 use crate::harness::{World, site};
 
 /// Customer and agent take turns at each `|`.

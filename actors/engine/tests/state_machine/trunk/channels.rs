@@ -10,8 +10,8 @@ use strowger_model::limits;
 use strowger_model::site::{CallerId, RouteSpec, Site, TrunkSpec, WeightedEntry};
 use strowger_state::State;
 
-use crate::proptest_config::cases;
 use crate::harness::{Phone, World, answered, ended, no_response, site, tenant};
+use crate::proptest_config::cases;
 use crate::rows::Replica;
 
 pub const A1: &str = "sip:5550@127.0.0.81:5060";
@@ -187,7 +187,11 @@ fn failover_goes_to_the_next_destination_and_the_next_trunk() {
     let silent = world.leg(call, is_trunk_leg).id;
     world.observe(call, vec![no_response(silent)]);
     assert_eq!(last_target(&world, call), B1);
-    assert_eq!((channels_in_use(&world, "a"), channels_in_use(&world, "b")), (1, 1), "the unanswered attempt still holds its channel");
+    assert_eq!(
+        (channels_in_use(&world, "a"), channels_in_use(&world, "b")),
+        (1, 1),
+        "the unanswered attempt still holds its channel"
+    );
     world.run();
     assert_eq!(channels_in_use(&world, "a"), 0, "the channel is released");
     assert_eq!(world.call_state(call), "bridged");

@@ -11,7 +11,7 @@ use strowger_model::site::Site;
 use strowger_model::trunk::TrunkReachability;
 use strowger_state::State;
 
-use crate::harness::{World, refused_by_one_address, no_response, tenant};
+use crate::harness::{World, no_response, refused_by_one_address, tenant};
 use crate::rows::Replica;
 use crate::trunk::channels::{A1, A2, B1, is_trunk_leg, last_target, two_trunks};
 

@@ -7,7 +7,7 @@ use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::{NumberRule, RouteSpec, WeightedEntry};
 
 use crate::harness::{World, site};
-use crate::pbx::transfer::{refer, establish_call};
+use crate::pbx::transfer::{establish_call, refer};
 
 /// Extension 1001 dials out over its own trunk, which needs a leading 9.
 fn world_with_private_trunk() -> World {

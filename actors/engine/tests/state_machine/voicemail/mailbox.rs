@@ -21,7 +21,7 @@ use strowger_model::voicemail::prompts::VoicemailPrompt;
 
 use crate::harness::World;
 use crate::pbx::consult::dial_in_call;
-use crate::pbx::transfer::{leg_audio, refer, establish_call};
+use crate::pbx::transfer::{establish_call, leg_audio, refer};
 use crate::site::{site, tenant};
 
 /// Mailboxes for 1001, 1002 and the queue `support`, which has the number 5000.
@@ -225,7 +225,10 @@ fn recorded_greeting_is_played_to_callers() {
         let pending = world.row(call).replicating_recording().expect("a recording awaits replication");
         greetings.push(pending.recording);
         confirm_stored(&mut world, call, is_replicated);
-        assert_eq!(mailbox_audio(&world, call), prompts([expected, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]));
+        assert_eq!(
+            mailbox_audio(&world, call),
+            prompts([expected, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice])
+        );
     }
     world.caller_hangs_up(call);
     assert_eq!(counts(&world, "1002"), (0, 0), "a greeting is not a message");
@@ -457,7 +460,8 @@ fn mailbox_capacity_is_bounded_and_guests_get_half() {
         let first = state.voicemails_in(&mailbox).next();
         first.map(|row| row.id)
     });
-    let remove = |message: RecordingId| Command::Voicemail { tenant: tenant(), message, change: VoicemailChange::Remove };
+    let remove =
+        |message: RecordingId| Command::Voicemail { tenant: tenant(), message, change: VoicemailChange::Remove };
     let first = first.expect("the mailbox has messages");
     assert_eq!(world.propose(remove(first)), Reply::Done);
     assert!(matches!(world.propose(remove(first)), Reply::Refused(_)));

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
-use super::index::{timed_key, id_of};
+use super::index::{id_of, timed_key};
 use super::{Case, CaseTrigger, SlaDuration, read_case};
 use crate::ids::{CaseId, ClientName, HoursName, TenantId};
 use crate::keys::{append, index_prefix, time_of};
@@ -179,7 +179,10 @@ impl Case {
     /// The extra fields of appointment events.
     pub fn appointment_fields(&self) -> [(&'static str, Value); 2] {
         let last = self.appointment();
-        [("station", last.map(|appointment| appointment.station.clone()).into()), ("start", last.map(|appointment| appointment.start.rfc3339()).into())]
+        [
+            ("station", last.map(|appointment| appointment.station.clone()).into()),
+            ("start", last.map(|appointment| appointment.start.rfc3339()).into()),
+        ]
     }
 
     /// Its index keys: every appointment by start, and the booked one by station, start and end.

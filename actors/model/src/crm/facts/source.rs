@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::{CASE, CONTACT, CustomerFacts, LAST_PREFIX, TASK, fields_of, event_date, last_field_kind};
+use super::{CASE, CONTACT, CustomerFacts, LAST_PREFIX, TASK, event_date, fields_of, last_field_kind};
 use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
 use crate::crm::customer::text_of;

@@ -207,7 +207,9 @@ impl<'n> Checker<'n> {
             | CompareOp::Less
             | CompareOp::LessOrEqual
             | CompareOp::Greater
-            | CompareOp::GreaterOrEqual => self.check_comparable((left, left_type.as_ref()), (right, right_type.as_ref())),
+            | CompareOp::GreaterOrEqual => {
+                self.check_comparable((left, left_type.as_ref()), (right, right_type.as_ref()))
+            }
             CompareOp::Contains | CompareOp::BeginsWith => {
                 let operands = [(left, left_type), (right, right_type)];
                 for (node, ty) in operands {
@@ -217,7 +219,8 @@ impl<'n> Checker<'n> {
                         Some(Type::Bool | Type::Number | Type::Date | Type::Span) => false,
                     };
                     if let Some(ty) = ty.filter(|_| !is_text) {
-                        let what = format!("`{}` is {}, but `{op}` compares strings", excerpt(node), describe_type(&ty));
+                        let what =
+                            format!("`{}` is {}, but `{op}` compares strings", excerpt(node), describe_type(&ty));
                         self.error(node.at, what, "use a string, or compare with `==`, `<` or `>`");
                     }
                 }

@@ -113,9 +113,7 @@ impl Evaluator<'_> {
                 };
                 date.map(Value::Date)
             }
-            (Value::Date(to), Value::Date(from)) if op == ArithOp::Sub => {
-                Some(Value::Span(Span::Between(*from, *to)))
-            }
+            (Value::Date(to), Value::Date(from)) if op == ArithOp::Sub => Some(Value::Span(Span::Between(*from, *to))),
             _ => None,
         }
     }
@@ -169,7 +167,12 @@ impl Evaluator<'_> {
     }
 
     /// Visits the records that pass an aggregate's filter.
-    fn for_each_match(&self, aggregate: &AggregateExpr, source: &dyn FormulaSource, visit: &mut dyn FnMut(&dyn FormulaSource)) {
+    fn for_each_match(
+        &self,
+        aggregate: &AggregateExpr,
+        source: &dyn FormulaSource,
+        visit: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
         let mut budget = self.max_records;
         source.for_each_record(&aggregate.kind, self.max_records, &mut |record| {
             if budget == 0 {

@@ -24,9 +24,9 @@ mod explain;
 mod lexer;
 mod number;
 mod parse;
+mod references;
 #[cfg(test)]
 mod tests;
-mod references;
 mod value;
 
 use std::collections::BTreeMap;

@@ -51,8 +51,13 @@ pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
         let next = "write a condition such as `tier == \"gold\"`, or a value such as `sum(purchase.price)`";
         return Err(FormulaError::new(0, "the formula is empty", next));
     }
-    let mut parser =
-        Parser { tokens: &tokens, end: text.trim_end().chars().count(), depth: 0, in_filter: false, aggregate_tokens: 0 };
+    let mut parser = Parser {
+        tokens: &tokens,
+        end: text.trim_end().chars().count(),
+        depth: 0,
+        in_filter: false,
+        aggregate_tokens: 0,
+    };
     let root = parser.expression()?;
     match parser.tokens.first() {
         None => Ok(ParsedFormula { root, aggregate_tokens: parser.aggregate_tokens }),
@@ -64,7 +69,8 @@ pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
 fn unexpected_token(token: &SpannedToken) -> FormulaError {
     let next = match &token.token {
         FormulaToken::Ident(name) => {
-            let keyword_hint = KEYWORD_HINTS.into_iter().find(|(keyword_hint, _)| keyword_hint.eq_ignore_ascii_case(name));
+            let keyword_hint =
+                KEYWORD_HINTS.into_iter().find(|(keyword_hint, _)| keyword_hint.eq_ignore_ascii_case(name));
             keyword_hint.map_or(
                 "join conditions with `and` or `or`, put strings in double quotes, and put names \
                  with spaces in backticks",
@@ -177,7 +183,12 @@ impl Parser<'_> {
     }
 
     /// Parses one operand, or several separated by `keyword`.
-    fn joined(&mut self, keyword: &str, parse_operand: fn(&mut Self) -> ParseResult, join: fn(Vec<ExprNode>) -> Expr) -> ParseResult {
+    fn joined(
+        &mut self,
+        keyword: &str,
+        parse_operand: fn(&mut Self) -> ParseResult,
+        join: fn(Vec<ExprNode>) -> Expr,
+    ) -> ParseResult {
         let at = self.offset();
         let first = parse_operand(self)?;
         if !self.next_is_keyword(keyword) {

@@ -105,7 +105,12 @@ impl Value<'_> {
 
     /// Matches `needle` against a string with `on_text`, or against each list item with `on_item`. Both receive
     /// lower-case arguments.
-    fn matches_with(&self, needle: &Value<'_>, on_text: impl Fn(&str, &str) -> bool, on_item: impl Fn(&str, &str) -> bool) -> bool {
+    fn matches_with(
+        &self,
+        needle: &Value<'_>,
+        on_text: impl Fn(&str, &str) -> bool,
+        on_item: impl Fn(&str, &str) -> bool,
+    ) -> bool {
         let Value::Text(needle) = needle else {
             return false;
         };

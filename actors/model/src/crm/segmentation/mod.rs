@@ -12,9 +12,9 @@
 //! earlier segments. `apply` and the re-segmentation job share [`SegmentationRules`], so they agree.
 
 mod counts;
+mod distribution;
 mod names;
 mod resegment;
-mod distribution;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,14 +22,14 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 pub use self::counts::{ProfileCounts, client_counts, counts_key, total_counts};
+use self::distribution::ValueDistributions;
+pub use self::distribution::{Threshold, Thresholds};
 pub use self::names::{BaseSchema, SEGMENTS};
 pub(in crate::crm) use self::names::{add_derived_names, derived_value};
 pub use self::resegment::{
     SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationStep, SegmentedCustomer, ThresholdScan,
     applied_index, customers_in_segment, read_segmentation, segment_key, segmentation_key,
 };
-use self::distribution::ValueDistributions;
-pub use self::distribution::{Threshold, Thresholds};
 use super::facts::{CustomerFacts, RequiredFacts};
 use super::formula::{Date, Formula, Number, Value, ZonedClock};
 use super::{Customer, FieldSpec};

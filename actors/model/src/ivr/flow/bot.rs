@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Trigger, IsOpen, IvrAction, IvrSession, Position, ScriptRun};
+use super::{IsOpen, IvrAction, IvrSession, Position, ScriptRun, Trigger};
 use crate::call::data::Variables;
 use crate::site::{BotStep, FlowStep, Script, Site};
 
@@ -96,7 +96,8 @@ impl fmt::Display for BotStatus {
 impl IvrSession {
     /// Whether the caller entered DTMF or talked to a working bot.
     pub fn has_input(&self) -> bool {
-        let is_successful = |session: &BotSession| !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_));
+        let is_successful =
+            |session: &BotSession| !matches!(session.status, BotStatus::Connecting | BotStatus::Failed(_));
         !self.inputs.is_empty() || self.bots.iter().any(is_successful)
     }
 }

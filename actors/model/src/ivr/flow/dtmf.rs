@@ -117,14 +117,18 @@ impl DigitCollector {
                 Some(self.finish(MenuAnswer::NoInput))
             }
             Some(ExpectedInput::Digit) => Some(self.finish(MenuAnswer::Digit(digit))),
-            Some(ExpectedInput::Only(allowed)) => (*allowed == Some(digit)).then(|| self.finish(MenuAnswer::Digit(digit))),
+            Some(ExpectedInput::Only(allowed)) => {
+                (*allowed == Some(digit)).then(|| self.finish(MenuAnswer::Digit(digit)))
+            }
             Some(ExpectedInput::AnyOf(digits)) => {
                 digits.contains(digit.as_char()).then(|| self.finish(MenuAnswer::Digit(digit)))
             }
             Some(ExpectedInput::Pin(_)) => self.collect_digit(digit, limits::INPUT_DIGITS, InputMode::SecureDtmf),
             Some(ExpectedInput::Digits(max)) => self.collect_digit(digit, *max, InputMode::Value),
             Some(ExpectedInput::Code(code)) => self.collect_digit(digit, code.len(), InputMode::Code(code)),
-            Some(ExpectedInput::SecureDtmf(prompt)) => self.collect_digit(digit, prompt.check.max, InputMode::SecureDtmf),
+            Some(ExpectedInput::SecureDtmf(prompt)) => {
+                self.collect_digit(digit, prompt.check.max, InputMode::SecureDtmf)
+            }
             Some(ExpectedInput::DirectDial(dial)) => self.dial_digit(digit.as_char(), dial),
             Some(ExpectedInput::Outdated) => self.collect_digit(digit, limits::INPUT_DIGITS, InputMode::Code(NO_CODE)),
         }
@@ -182,7 +186,8 @@ impl DigitCollector {
     fn dial_digit(&mut self, digit: char, dial: &DirectDial) -> Option<CollectedInput> {
         if digit.is_ascii_digit() {
             self.digits.push(digit);
-            let may_continue = !self.restored.is_empty() && dial.is_prefix(&format!("{}{}", self.restored, self.digits));
+            let may_continue =
+                !self.restored.is_empty() && dial.is_prefix(&format!("{}{}", self.restored, self.digits));
             if may_continue || !dial.is_complete(&self.digits) {
                 return None;
             }

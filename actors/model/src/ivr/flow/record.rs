@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::dtmf::TERMINATOR;
-use super::{Trigger, ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
+use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun, Trigger};
 use crate::ids::RecordingId;
 use crate::ivr::speech::DtmfDigit;
 use crate::site::{FlowStep, Prompt, RecordStep, Site};

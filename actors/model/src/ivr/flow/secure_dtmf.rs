@@ -124,11 +124,7 @@ mod tests {
                 min: 4,
                 max: 19,
                 has_check_digit,
-                lookup: key.map(|key| SecureDtmfLookup {
-                    lookup: "pins".into(),
-                    key: key.to_owned(),
-                    timeout_ms: 800,
-                }),
+                lookup: key.map(|key| SecureDtmfLookup { lookup: "pins".into(), key: key.to_owned(), timeout_ms: 800 }),
             },
             values: [("account".to_owned(), "C7".to_owned())].into(),
             needs_values: false,

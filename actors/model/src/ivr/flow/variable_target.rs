@@ -2,7 +2,7 @@
 //! is confined to the kind of target that the site names, and to the call's client.
 
 use super::lookup::{expand_bounded, placeholders};
-use super::{Trigger, IvrAction, ScriptRun};
+use super::{IvrAction, ScriptRun, Trigger};
 use crate::call::{Cause, Disposition};
 use crate::ids::{MailboxName, QueueName};
 use crate::ivr::speech::{Announcement, CallFailure};

@@ -35,7 +35,9 @@ impl StageView for Ivr {
         match (self.run.record_phase, &self.recording, &self.text) {
             (RecordPhase::Recording, ..) => Audio::Mailbox(MailboxAudio::Tone, prompt),
             (RecordPhase::Saving, ..) => Audio::Silence,
-            (RecordPhase::Playback, Some(recorded), _) => Audio::Mailbox(MailboxAudio::Recorded(recorded.recording()), prompt),
+            (RecordPhase::Playback, Some(recorded), _) => {
+                Audio::Mailbox(MailboxAudio::Recorded(recorded.recording()), prompt)
+            }
             (RecordPhase::Prompting | RecordPhase::ReviewMenu | RecordPhase::Playback, _, Some(text)) => {
                 Audio::Text(text.clone(), prompt)
             }
@@ -59,7 +61,9 @@ impl Ivr {
                 None => (None, run.directory_step(site)?.wait_ms, None),
             },
             IvrAction::Lookup => (None, 0, Some(run.pending_lookup(site)?)),
-            IvrAction::Record if run.record_phase == RecordPhase::Recording => (None, run.record_step(site)?.max_duration_ms, None),
+            IvrAction::Record if run.record_phase == RecordPhase::Recording => {
+                (None, run.record_step(site)?.max_duration_ms, None)
+            }
             IvrAction::Record | IvrAction::Bot => (None, 0, None),
             IvrAction::Exit(_) | IvrAction::HangUp | IvrAction::Removed => return None,
         };

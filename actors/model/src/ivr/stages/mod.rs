@@ -2,6 +2,6 @@
 
 mod bot;
 mod menu;
-mod secure_dtmf;
 mod recorded_answer;
+mod secure_dtmf;
 mod tts_preview;

@@ -38,7 +38,10 @@ impl VoicemailRetrieval {
             | RetrievalStep::Options
             | RetrievalStep::NewPin
             | RetrievalStep::NoMoreMessages => limits::INPUT_TIMEOUT_MS,
-            RetrievalStep::MessageCount | RetrievalStep::Envelope | RetrievalStep::Playback | RetrievalStep::GreetingPrompt => 0,
+            RetrievalStep::MessageCount
+            | RetrievalStep::Envelope
+            | RetrievalStep::Playback
+            | RetrievalStep::GreetingPrompt => 0,
             RetrievalStep::Recording(_) => limits::GREETING_MS_MAX,
         }
     }

@@ -35,7 +35,12 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
     if let Some((_total, origins)) = forecast.backtest.split_last() {
         let labels: Vec<String> = origins.iter().map(|backtest| label(&backtest.origin)).collect();
         let series = vec![
-            Series::new("Forecast", Mark::Line, Colour::Blue, origins.iter().map(|backtest| Some(100.0 * backtest.wape))),
+            Series::new(
+                "Forecast",
+                Mark::Line,
+                Colour::Blue,
+                origins.iter().map(|backtest| Some(100.0 * backtest.wape)),
+            ),
             Series::new(
                 "Four-week mean",
                 Mark::Line,
@@ -54,14 +59,24 @@ pub fn coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Fa
         let labels: Vec<String> =
             intervals.iter().map(|interval| interval.start.get(11..).unwrap_or_default().to_owned()).collect();
         let series = vec![
-            Series::new("Scheduled", Mark::Bar, Colour::Blue, intervals.iter().map(|interval| Some(interval.scheduled))),
+            Series::new(
+                "Scheduled",
+                Mark::Bar,
+                Colour::Blue,
+                intervals.iter().map(|interval| Some(interval.scheduled)),
+            ),
             Series::new(
                 "Shortfall",
                 Mark::Bar,
                 Colour::Orange,
                 intervals.iter().map(|interval| interval.surplus.filter(|surplus| *surplus < 0.0).map(f64::abs)),
             ),
-            Series::new("Needed", Mark::Line, Colour::Black, intervals.iter().map(|interval| interval.needed.map(f64::from))),
+            Series::new(
+                "Needed",
+                Mark::Line,
+                Colour::Black,
+                intervals.iter().map(|interval| interval.needed.map(f64::from)),
+            ),
         ];
         Chart::new(&format!("Agents on {}", day(&intervals[0].start)), &labels, series)
     };

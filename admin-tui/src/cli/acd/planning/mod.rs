@@ -16,7 +16,9 @@ use crate::text::sanitise;
 fn parse_fraction(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
     let fraction = number.map(|number| if text.ends_with('%') || number >= 1.0 { number / 100.0 } else { number });
-    fraction.filter(|fraction| (0.0..1.0).contains(fraction)).ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
+    fraction
+        .filter(|fraction| (0.0..1.0).contains(fraction))
+        .ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
 }
 
 fn print_notes(notes: &[String]) {

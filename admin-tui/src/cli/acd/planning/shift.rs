@@ -8,7 +8,7 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{NewShift, ShiftImport};
 use strowger_planning::shifts;
 
-use super::{charts, print_list, print_notes, parse_fraction};
+use super::{charts, parse_fraction, print_list, print_notes};
 use crate::cli::Session;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};

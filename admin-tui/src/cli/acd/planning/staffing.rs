@@ -8,7 +8,7 @@ use strowger_planning::limits::{BACKLOG_MAX, CALLS_MAX, SERVERS_MAX};
 use strowger_planning::rounded;
 
 use super::forecast::FormatArgs;
-use super::{print_list, print_notes, format_percentages, parse_fraction};
+use super::{format_percentages, parse_fraction, print_list, print_notes};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
@@ -110,7 +110,8 @@ impl StaffingArgs {
             service.service_level >= goal && rounded(service.occupancy, 9) <= self.max_occupancy.unwrap_or(1.0)
         };
         let staffed = self.agents.map(|agents| erlang::after_shrinkage(agents.into(), shrinkage));
-        let available = staffed.or_else(|| erlang::min_servers(suffices)).ok_or_else(|| too_large(erlangs, "agents"))?;
+        let available =
+            staffed.or_else(|| erlang::min_servers(suffices)).ok_or_else(|| too_large(erlangs, "agents"))?;
         let service = load.service(available);
         Ok(json!({
             "model": if self.patience.is_some() { "Erlang A" } else { "Erlang C" },
@@ -151,7 +152,10 @@ fn parse_amount(text: &str) -> Result<f64, String> {
 }
 
 fn parse_positive_fraction(text: &str) -> Result<f64, String> {
-    parse_fraction(text).ok().filter(|fraction| *fraction > 0.0).ok_or_else(|| "use a percentage above 0% and below 100%".to_owned())
+    parse_fraction(text)
+        .ok()
+        .filter(|fraction| *fraction > 0.0)
+        .ok_or_else(|| "use a percentage above 0% and below 100%".to_owned())
 }
 
 /// Parses `180`, `3:00`, `2.5m` or `2m30s` as seconds.
@@ -174,6 +178,8 @@ fn parse_interval(text: &str) -> Result<f64, &'static str> {
 }
 
 fn parse_target(text: &str) -> Result<(f64, f64), &'static str> {
-    let target = text.split_once('/').and_then(|(goal, threshold)| parse_positive_fraction(goal).ok().zip(parse_seconds(threshold)));
+    let target = text
+        .split_once('/')
+        .and_then(|(goal, threshold)| parse_positive_fraction(goal).ok().zip(parse_seconds(threshold)));
     target.ok_or("use a percentage below 100 and a time, such as 80/20 for 80 % within 20 s")
 }

@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 use strowger_api::{Alarm, Cluster};
 
-use super::{Check, Outcome, check, alarms_with_remedy};
+use super::{Check, Outcome, alarms_with_remedy, check};
 use crate::text;
 
 /// `None` if continuous backup is not configured.

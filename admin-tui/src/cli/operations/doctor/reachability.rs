@@ -2,7 +2,7 @@
 
 use strowger_api::{Alarm, CallAudioQuality};
 
-use super::{Check, Outcome, check, alarms_with_remedy};
+use super::{Check, Outcome, alarms_with_remedy, check};
 
 /// Reports a mass loss of registrations, and phones whose service address is gone.
 pub(super) fn check_registrations(alarms: &[Alarm]) -> Check {

@@ -2,7 +2,7 @@
 
 use strowger_api::{Alarm, Cluster, Node};
 
-use super::{Check, Outcome, check, alarms_with_remedy};
+use super::{Check, Outcome, alarms_with_remedy, check};
 
 const NAME: &str = "address routing";
 
@@ -20,6 +20,7 @@ pub(super) fn run(cluster: &Cluster, nodes: &[Node], alarms: &[Alarm]) -> Option
         return Some(check(NAME, &problems, String::new()));
     }
     let ok_detail = "every server has a BGP session or an address hook; router policy is not checked";
-    let result = check(NAME, &alarms_with_remedy(alarms, "SW1235"), ok_detail.to_owned()).with_severity(Outcome::Unknown);
+    let result =
+        check(NAME, &alarms_with_remedy(alarms, "SW1235"), ok_detail.to_owned()).with_severity(Outcome::Unknown);
     (!routed.is_empty()).then(|| result.needs_quorum(alarms).needs_all_nodes(nodes))
 }

@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use strowger_api::{Alarm, Node};
 
-use super::{Check, Outcome, check, alarms_with_remedy};
+use super::{Check, Outcome, alarms_with_remedy, check};
 use crate::text;
 
 const NAME: &str = "scrub";

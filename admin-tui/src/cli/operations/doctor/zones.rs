@@ -2,7 +2,7 @@
 
 use strowger_api::{Alarm, Node, Zone, ops};
 
-use super::{Check, Outcome, check, list_if_permitted, alarms_with_remedy};
+use super::{Check, Outcome, alarms_with_remedy, check, list_if_permitted};
 use crate::cli::Session;
 
 const NAME: &str = "zones";

@@ -167,9 +167,7 @@ impl ExtensionRoster {
     pub(super) fn first(&self, count: usize) -> Vec<(String, &str)> {
         if !self.listed.is_empty() {
             let users = self.listed.iter().take(count);
-            return users
-                .map(|user| (user.extension.clone(), user.name.as_deref().unwrap_or_default()))
-                .collect();
+            return users.map(|user| (user.extension.clone(), user.name.as_deref().unwrap_or_default())).collect();
         }
         let runs = self.ranges.iter().filter_map(|range| ExtensionRange::parse(range));
         let names = runs.flat_map(ExtensionRange::names).take(count);

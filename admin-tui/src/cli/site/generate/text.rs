@@ -1,7 +1,7 @@
 //! Renders a new site file, with comments for first-time users.
 
 use super::carrier::{self, Carrier};
-use super::{Plan, Template, DEFAULT_NUMBERS, office};
+use super::{DEFAULT_NUMBERS, Plan, Template, office};
 use crate::text::sanitise;
 
 /// Number of initial agents. The file explains how to add more.

@@ -10,7 +10,7 @@ use strowger_model::encoding::decode;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
 
-use super::{Change, Checkpoint, ReportingDbError, Projected, Selection, Sink, SourceKey, limits, sources};
+use super::{Change, Checkpoint, Projected, ReportingDbError, Selection, Sink, SourceKey, limits, sources};
 use crate::tables::{self, Projector};
 
 /// Advances a replica towards `view`, which must continue its checkpoint. False if only the cursor moved and nothing

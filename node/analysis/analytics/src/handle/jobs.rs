@@ -68,7 +68,8 @@ impl Analytics {
             let result = join(runtime.spawn(async move { this.sqlite.step() })).await;
             let alarm = self.sqlite.health.lock().alarm("the reporting database");
             // The disk and the store have their own alarms.
-            let alarm = alarm.filter(|_| !matches!(result, Err(ReportingDbError::LowDisk | ReportingDbError::Store(_))));
+            let alarm =
+                alarm.filter(|_| !matches!(result, Err(ReportingDbError::LowDisk | ReportingDbError::Store(_))));
             set_alarm(alarms, code::REPORTING_FAILED, alarm, "check `strowger reporting status`");
             match result {
                 Ok(progress) if !progress.is_current => {}

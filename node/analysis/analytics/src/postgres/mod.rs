@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::schema::Catalog;
 use self::session::Session;
-use crate::feed::{self, Checkpoint, ReportingDbError, Progress, limits};
+use crate::feed::{self, Checkpoint, Progress, ReportingDbError, limits};
 use crate::health::Health;
 
 pub(crate) struct PostgresReplica {
@@ -82,7 +82,10 @@ impl PostgresReplica {
         Ok(())
     }
 
-    fn transaction<T>(&self, work: impl FnOnce(&mut Session) -> Result<T, ReportingDbError>) -> Result<T, ReportingDbError> {
+    fn transaction<T>(
+        &self,
+        work: impl FnOnce(&mut Session) -> Result<T, ReportingDbError>,
+    ) -> Result<T, ReportingDbError> {
         let mut slot = self.session.lock();
         let mut session = match slot.take() {
             Some(session) => session,

@@ -88,7 +88,11 @@ impl Session {
 }
 
 impl Driver {
-    fn run<T>(&mut self, timeout: Duration, request: impl Future<Output = Result<T, Error>>) -> Result<T, ReportingDbError> {
+    fn run<T>(
+        &mut self,
+        timeout: Duration,
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, ReportingDbError> {
         self.last_request = Instant::now();
         let failed = |reason: &str| ReportingDbError::Postgres(reason.to_owned());
         Handle::current().block_on(async {

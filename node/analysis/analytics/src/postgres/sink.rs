@@ -4,7 +4,7 @@ use tokio_postgres::types::Type;
 
 use super::schema::{columns, qualified};
 use super::session::{Parameter, Session};
-use crate::feed::{ReportingDbError, Projected, Selection, Sink, SourceKey, limits};
+use crate::feed::{Projected, ReportingDbError, Selection, Sink, SourceKey, limits};
 use crate::tables::{TableDecl, Value};
 
 impl Sink for Session {

@@ -177,9 +177,9 @@ impl Tracer {
     }
 
     fn origin(&self, phrase: &str) -> Option<&Origin> {
-        self.origins
-            .get(phrase)
-            .filter(|origin| origin.is_plain || origin.is_master_data || !origin.fingerprints.is_empty() || !origin.ids.is_empty())
+        self.origins.get(phrase).filter(|origin| {
+            origin.is_plain || origin.is_master_data || !origin.fingerprints.is_empty() || !origin.ids.is_empty()
+        })
     }
 }
 

@@ -35,12 +35,9 @@ pub(super) fn add_internal(db: &Connection, sets: Vec<NameRanges>, masking: &Mas
     let sets = Arc::new(sets);
     for (name, needs_all) in [("_any", false), ("_all", true)] {
         let sets = Arc::clone(&sets);
-        db.create_scalar_function(
-            name,
-            -1,
-            flags(),
-            move |context| Ok(is_in_scope(context, &sets, needs_all) == Some(true)),
-        )?;
+        db.create_scalar_function(name, -1, flags(), move |context| {
+            Ok(is_in_scope(context, &sets, needs_all) == Some(true))
+        })?;
     }
     let key = RandomState::new();
     for (name, json_name, redacts_all) in [("_mask", "_mask_json", false), ("_hide", "_hide_json", true)] {

@@ -70,7 +70,9 @@ impl RowFilter {
     ) -> bool {
         let has_queue = |queue: &&str| self.queues.covers(queue, id, id);
         match &self.client {
-            Some(clients) => client.is_some_and(|name| clients.covers(name, id, id)) && routed_queues.iter().all(has_queue),
+            Some(clients) => {
+                client.is_some_and(|name| clients.covers(name, id, id)) && routed_queues.iter().all(has_queue)
+            }
             None => routed_queues.iter().chain(&campaign_queue).any(has_queue),
         }
     }

@@ -47,7 +47,10 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
         };
         let value = |column: &Column| {
             let expression = masked(column, &viewer.masking);
-            viewer.filters.iter().fold(expression, |expression, filter| sets.mask_for_client(table.scope, column, filter, expression))
+            viewer
+                .filters
+                .iter()
+                .fold(expression, |expression, filter| sets.mask_for_client(table.scope, column, filter, expression))
         };
         sql += &view(table, value, &format!("FROM main.\"{}\" t {filter}", table.name));
     }

@@ -64,7 +64,8 @@ mod tests {
             Collection::Calls.replace(&db, id, Some(&document))
         };
         // Terms are prefix-compressed, so only a word's suffix is certain to be stored verbatim.
-        let file_contains = |suffix: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(suffix);
+        let file_contains =
+            |suffix: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(suffix);
         for (id, word) in [(1, "acornfeather"), (2, "zinniaflower")] {
             index_text(id, word)?;
         }

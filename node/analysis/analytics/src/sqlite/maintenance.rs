@@ -15,7 +15,8 @@ impl SqliteReplica {
         let mut purged = self.purged.lock();
         if *purged < upto {
             match self.vacuum() {
-                result @ (Ok(()) | Err(ReportingDbError::Behind | ReportingDbError::WalFull | ReportingDbError::Store(_))) => result?,
+                result @ (Ok(())
+                | Err(ReportingDbError::Behind | ReportingDbError::WalFull | ReportingDbError::Store(_))) => result?,
                 Err(error) => self.rebuild(&format!("it cannot be purged: {error}"))?,
             }
             *purged = upto;

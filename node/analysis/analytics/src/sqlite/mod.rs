@@ -24,7 +24,7 @@ use strowger_state::SharedState;
 
 use self::files::{Files, Stamp};
 use self::sink::SqliteSink;
-use crate::feed::{self, Batch, Checkpoint, ReportingDbError, Progress, limits};
+use crate::feed::{self, Batch, Checkpoint, Progress, ReportingDbError, limits};
 use crate::health::Health;
 
 /// Builds a complete in-memory replica of `rows`.
@@ -164,7 +164,11 @@ impl SqliteReplica {
     }
 
     /// Opens the existing file if the journal can resume from its checkpoint, or else creates a new one.
-    fn open<'s>(&self, slot: &'s mut Option<Writer>, view: &JournalView<'_>) -> Result<&'s mut Writer, ReportingDbError> {
+    fn open<'s>(
+        &self,
+        slot: &'s mut Option<Writer>,
+        view: &JournalView<'_>,
+    ) -> Result<&'s mut Writer, ReportingDbError> {
         let existed = self.files.database.exists();
         if slot.is_none() && existed {
             let db = self.files.open()?;

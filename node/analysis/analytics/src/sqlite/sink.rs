@@ -4,7 +4,7 @@ use rusqlite::{Connection, ToSql, params_from_iter};
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::ports::{RowsRead, Table};
 
-use crate::feed::{Change, Checkpoint, ReportingDbError, Projected, Selection, Sink, SourceKey, index_ddl};
+use crate::feed::{Change, Checkpoint, Projected, ReportingDbError, Selection, Sink, SourceKey, index_ddl};
 use crate::search;
 use crate::tables::{self, TableDecl};
 

@@ -7,12 +7,12 @@ use strowger_model::ids::{ClientName, QueueName, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::statement::{BillingTerms, StatementBuilder};
 use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
+use strowger_model::statistics::statement::{BillingTerms, StatementBuilder};
 use strowger_model::time::TimeMs;
 
 use crate::statistics::channels::for_each_row;
-use crate::statistics::per_client::{PerClientCounters, Counters};
+use crate::statistics::per_client::{Counters, PerClientCounters};
 
 /// A month of a client's conversations.
 pub struct ChannelBilling<'a> {
@@ -47,7 +47,12 @@ impl ChannelBilling<'_> {
         }
     }
 
-    fn for_each_interval<T: Counters>(&self, medium: Medium, queue: &QueueName, mut visit: impl FnMut(T, &BillingTerms)) {
+    fn for_each_interval<T: Counters>(
+        &self,
+        medium: Medium,
+        queue: &QueueName,
+        mut visit: impl FnMut(T, &BillingTerms),
+    ) {
         let subject = Subject::ChannelQueue(medium, queue.clone());
         let per_client = PerClientCounters::for_subject(self.ownership_history, self.client, &subject);
         let first = per_client.clone().map(|per_client| PerClientCounters { owner_index: Some(0), ..per_client });

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use strowger_api::{DashboardChannel, DashboardStats, CallStats};
+use strowger_api::{CallStats, DashboardChannel, DashboardStats};
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::conversation::{ConversationRow, Medium};
 use strowger_model::ids::{QueueName, TenantId};
 use strowger_model::limits::SL_PERCENT;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, permille, interval_start};
+use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, interval_start, permille};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{
-    Group, ServiceLevelRule, StatsGrouping, StatsInterval, StatsSource, WaitingCounts, period_bounds, scan, source, tenant_zone,
+    Group, ServiceLevelRule, StatsGrouping, StatsInterval, StatsSource, WaitingCounts, period_bounds, scan, source,
+    tenant_zone,
 };
 use crate::statistics::visibility::Visibility;
 
@@ -67,7 +68,10 @@ fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> ServiceLevelR
     let first = targets.next().unwrap_or_else(|| AccountSpec::new(medium).sl_ms);
     ServiceLevelRule {
         target_ms: targets.all(|target| target == first).then_some(first),
-        ..queue.map_or_else(|| ServiceLevelRule::shared(Some(site)), |queue| ServiceLevelRule::for_queue(Some(site), queue))
+        ..queue.map_or_else(
+            || ServiceLevelRule::shared(Some(site)),
+            |queue| ServiceLevelRule::for_queue(Some(site), queue),
+        )
     }
 }
 
@@ -78,12 +82,17 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
     };
     let count = state.conversations_waiting(&(group.tenant.clone(), queue.clone()), *medium);
     let entry = |row: &ConversationRow| {
-        let queue_entry = row.queue_entry().filter(|_| row.counts_as_queued() && row.queue == *queue && row.medium() == *medium)?;
+        let queue_entry =
+            row.queue_entry().filter(|_| row.counts_as_queued() && row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
         // A requeued conversation was not counted as offered again, so the service level must not deduct it.
         let is_undecided = !row.counts.is_revisit && now.since(queue_entry.entered_at) <= target_ms;
-        let waiting = WaitingCounts { all: 1, within_target: u64::from(is_undecided), requeued: u64::from(row.counts.is_revisit) };
+        let waiting = WaitingCounts {
+            all: 1,
+            within_target: u64::from(is_undecided),
+            requeued: u64::from(row.counts.is_revisit),
+        };
         Some((queue_entry.entered_at, waiting))
     };
     state.conversations.values().filter_map(entry).take(count).collect()

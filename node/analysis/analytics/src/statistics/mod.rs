@@ -9,10 +9,10 @@ mod formula_text;
 pub mod limits;
 pub mod mos;
 mod outcomes;
+pub mod per_client;
 pub mod period;
 pub mod quality;
 pub mod rolling;
-pub mod per_client;
 pub mod targets;
 pub mod visibility;
 
@@ -29,14 +29,14 @@ use strowger_model::ids::{AgentId, ClientName, QueueName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, Site};
 use strowger_model::statistics::counters::{
-    Formula, STATS_INTERVAL_MS, StatsCounters, Subject, interval_key, interval_start_from_key, permille, interval_start, stats_key,
-    wait_bucket_bound_ms,
+    Formula, STATS_INTERVAL_MS, StatsCounters, Subject, interval_key, interval_start, interval_start_from_key,
+    permille, stats_key, wait_bucket_bound_ms,
 };
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 use strowger_state::statistics::count;
 
-use self::per_client::{PerClientCounters, Counters};
+use self::per_client::{Counters, PerClientCounters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -220,8 +220,8 @@ fn tiers(state: &State) -> Vec<Group> {
 
 fn ivr_entries(state: &State) -> Vec<Group> {
     let entries = state.stats.keys().filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
-    let groups =
-        entries.map(|(tenant, subject)| Group::single(tenant, subject.name(), ServiceLevelRule::default(), subject.clone()));
+    let groups = entries
+        .map(|(tenant, subject)| Group::single(tenant, subject.name(), ServiceLevelRule::default(), subject.clone()));
     groups.collect()
 }
 

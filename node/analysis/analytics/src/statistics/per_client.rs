@@ -6,8 +6,8 @@ use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::statistics::counted::OutcomeCounters;
-use strowger_model::statistics::per_client::QueueOwners;
 use strowger_model::statistics::counters::{StatsCounters, Subject, interval_key};
+use strowger_model::statistics::per_client::QueueOwners;
 use strowger_model::time::TimeMs;
 
 use crate::statistics::visibility::{HiddenStatistics, Visibility};
@@ -64,7 +64,9 @@ impl PerClientCounters {
         interval: TimeMs,
         total: T,
     ) -> Option<T> {
-        self.part_of(subject, total, |client_subject| decode_row(&rows.get(T::TABLE, &interval_key(tenant, client_subject, interval))?))
+        self.part_of(subject, total, |client_subject| {
+            decode_row(&rows.get(T::TABLE, &interval_key(tenant, client_subject, interval))?)
+        })
     }
 }
 

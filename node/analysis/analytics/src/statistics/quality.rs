@@ -56,7 +56,11 @@ pub fn totals_by_group(
 }
 
 /// Loads quality scores for [`crate::statistics::intervals`] to include. Live views skip this read.
-pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, selection: &IntervalSelection) -> Vec<StatsSource> {
+pub fn with_scores(
+    rows: &dyn RowsRead,
+    mut sources: Vec<StatsSource>,
+    selection: &IntervalSelection,
+) -> Vec<StatsSource> {
     let Some(from) = sources.first().map(|first| period_bounds(selection.from, selection.by, &first.zone).0) else {
         return sources;
     };
@@ -66,7 +70,8 @@ pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, selection
                 || source.group.parts.iter().any(|(subject, _)| {
                     counts_for(&score, subject)
                         && source.client_counters.get(subject).is_none_or(|per_client| {
-                            per_client.owner_index == Some(per_client.owners.owner_index_at(scored_contact(rows, &score)))
+                            per_client.owner_index
+                                == Some(per_client.owners.owner_index_at(scored_contact(rows, &score)))
                         })
                         && !source.is_hidden(subject, score.at)
                         && !source.hidden.get(subject).is_some_and(|hidden| hidden.is_score_hidden(rows, &score))

@@ -86,8 +86,9 @@ impl RollingStats {
         for queue in queues {
             let (from, baseline) = self.0.lock().get(queue)?.baseline(span, now)?;
             let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
-            let baseline =
-                hidden.filter(|hidden| hidden.ends_after(from)).map_or(baseline, |hidden| Counters::from_stats(&hidden.baseline));
+            let baseline = hidden
+                .filter(|hidden| hidden.ends_after(from))
+                .map_or(baseline, |hidden| Counters::from_stats(&hidden.baseline));
             sum.add(&Counters::for_queue(state, queue).minus(baseline).to_stats());
             let arrived = arrivals_within_target(state, queue, now).into_iter();
             within_target += arrived.filter(|arrived| *arrived >= from).count();
@@ -205,8 +206,10 @@ mod tests {
     #[test]
     fn earlier_totals_exclude_later_intervals() {
         let interval = |n: u64, entered| (TimeMs(n * STATS_INTERVAL_MS), Counters::from_stats(&answered(entered)));
-        let history =
-            QueueHistory { totals: Counters::from_stats(&answered(100)), intervals: vec![interval(4, 10), interval(5, 20), interval(6, 3)] };
+        let history = QueueHistory {
+            totals: Counters::from_stats(&answered(100)),
+            intervals: vec![interval(4, 10), interval(5, 20), interval(6, 3)],
+        };
         let at = |n: u64| history.at(TimeMs(n * STATS_INTERVAL_MS)).to_stats().entered;
         assert_eq!([at(3), at(5), at(6), at(7)], [67, 77, 97, 100]);
     }

@@ -185,7 +185,13 @@ pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, cdr: &CdrRow) 
     out.extend(queue_visits::project(projector, &contact, cdr));
     let outcomes = cdr.counted_outcomes();
     for (count, outcome) in (1..).zip(&outcomes) {
-        out.push(outcome_row(&contact, &outcome.name, Some(&outcome.agent), outcome.queue.as_ref(), outcomes.len() == count));
+        out.push(outcome_row(
+            &contact,
+            &outcome.name,
+            Some(&outcome.agent),
+            outcome.queue.as_ref(),
+            outcomes.len() == count,
+        ));
     }
     let survey = cdr.survey.as_ref().filter(|survey| !survey.answers.is_empty());
     out.extend(survey.map(|survey| survey_row(&contact, survey)));
@@ -221,7 +227,9 @@ fn timeline(cdr: &CdrRow) -> Vec<TimelineSegment<'_>> {
 fn agent_of<'r>(cdr: &'r CdrRow, role: &'r LegRole) -> Option<&'r AgentId> {
     match role {
         LegRole::Agent(agent) => Some(agent),
-        LegRole::Caller => cdr.counted.iter().find(|event| matches!(event.event, StatsEvent::Outbound { .. }))?.agent.as_ref(),
+        LegRole::Caller => {
+            cdr.counted.iter().find(|event| matches!(event.event, StatsEvent::Outbound { .. }))?.agent.as_ref()
+        }
         LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
     }
 }

@@ -102,7 +102,9 @@ impl Projector {
     ) -> Result<Vec<Row>, UnreadableRow> {
         Ok(match table {
             Table::Cdr => self.project_cdr(rows, &decode_source(value)?),
-            Table::Conversation | Table::ClosedConversation => conversations::project(self, rows, &decode_source(value)?),
+            Table::Conversation | Table::ClosedConversation => {
+                conversations::project(self, rows, &decode_source(value)?)
+            }
             Table::QualityScore => vec![reviews::project(self, rows, &decode_source(value)?)],
             Table::AgentSpan => vec![agents::state_row(self, &decode_source(value)?)],
             Table::Interval => match agents::parse_interval_key(key) {
@@ -136,7 +138,9 @@ pub fn is_projected(table: Table, key: &[u8]) -> bool {
         Table::Interval => agents::parse_interval_key(key).is_some(),
         Table::Merged => merged_id_of(key).is_some(),
         // The key ends with the inverted ID, which rules out calls and conversations.
-        Table::Interaction => key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & HistoricalContact::IMPORTED_BIT != 0),
+        Table::Interaction => {
+            key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & HistoricalContact::IMPORTED_BIT != 0)
+        }
         _ => SOURCES.contains(&table),
     }
 }

@@ -5,7 +5,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, QueueExit};
 use strowger_model::ids::AgentId;
 use strowger_model::statistics::counted::CountedEvent;
-use strowger_model::statistics::counters::{StatsEvent, StatsCounters};
+use strowger_model::statistics::counters::{StatsCounters, StatsEvent};
 
 use super::contacts::Contact;
 use super::value::seconds;
@@ -85,13 +85,15 @@ pub(super) fn project(projector: &Projector, contact: &Contact<'_>, cdr: &CdrRow
             });
         }
         // An agent may still be wrapping up when the caller is back in the same queue.
-        let follows_answer = matches!(counted.event, StatsEvent::TalkTime { .. } | StatsEvent::WrapUpTime(_) | StatsEvent::Transferred);
+        let follows_answer =
+            matches!(counted.event, StatsEvent::TalkTime { .. } | StatsEvent::WrapUpTime(_) | StatsEvent::Transferred);
         let candidates = queue_entries.iter_mut().filter(|queue_entry| queue_entry.entry.queue == counted.queue);
-        if let Some(queue_entry) =
-            candidates.max_by_key(|queue_entry| (follows_answer && queue_entry.agent() == counted.agent.as_ref(), queue_entry.sequence))
-        {
+        if let Some(queue_entry) = candidates.max_by_key(|queue_entry| {
+            (follows_answer && queue_entry.agent() == counted.agent.as_ref(), queue_entry.sequence)
+        }) {
             queue_entry.counters.record(counted.event);
-            queue_entry.departure = queue_entry.departure.or(disposition(counted.event).map(|result| (counted, result)));
+            queue_entry.departure =
+                queue_entry.departure.or(disposition(counted.event).map(|result| (counted, result)));
         }
     }
     if let Some(last) = queue_entries.last_mut() {

@@ -181,7 +181,8 @@ fn yearly_seasons_are_predicted_from_two_years() {
 
 #[test]
 fn falls_back_to_four_week_mean_when_consistently_better() {
-    let drifting_peak: Mean = |slot| slot.office() * (0.5 + 2.0 * gaussian(slot.hour - 16.0 - slot.day as f64 / 25.0, 1.0));
+    let drifting_peak: Mean =
+        |slot| slot.office() * (0.5 + 2.0 * gaussian(slot.hour - 16.0 - slot.day as f64 / 25.0, 1.0));
     for (mean, choice) in [(drifting_peak, "using the four-week mean"), (Slot::office, "using the model")] {
         let (series, origin) = generate(mean, 26, 0);
         let mut model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");

@@ -38,18 +38,25 @@ pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 
         if observed.days <= 0.0 {
             return observed.fractions.clone();
         }
-        let weights =
-            all.each_ref().map(|other| other.days * gaussian(distance(&observed.smoothed, &other.smoothed), SIMILARITY));
+        let weights = all
+            .each_ref()
+            .map(|other| other.days * gaussian(distance(&observed.smoothed, &other.smoothed), SIMILARITY));
         let pool = |slot: usize| {
             let fraction = weighted_mean(weights.into_iter().zip(all.iter().map(|other| other.fractions[slot])), 0.0);
-            let is_closed = observed.fractions[slot] <= 0.0 && fraction * observed.days * observed.daily_calls > CLOSED_CALLS;
+            let is_closed =
+                observed.fractions[slot] <= 0.0 && fraction * observed.days * observed.daily_calls > CLOSED_CALLS;
             if is_closed { 0.0 } else { fraction }
         };
         let pooled: Vec<f64> = (0..observed.fractions.len()).map(pool).collect();
         let credibility = observed.days / (observed.days + PRIOR_DAYS + PRIOR_CALLS / observed.daily_calls);
-        let ratios =
-            observed.smoothed.iter().zip(smooth(&pooled, interval_min)).map(|(observed, pooled)| observed / pooled.max(1e-12));
-        normalised(pooled.iter().zip(ratios).map(|(fraction, ratio)| fraction * (1.0 + credibility * (ratio - 1.0))).collect())
+        let ratios = observed
+            .smoothed
+            .iter()
+            .zip(smooth(&pooled, interval_min))
+            .map(|(observed, pooled)| observed / pooled.max(1e-12));
+        normalised(
+            pooled.iter().zip(ratios).map(|(fraction, ratio)| fraction * (1.0 + credibility * (ratio - 1.0))).collect(),
+        )
     })
 }
 

@@ -40,7 +40,11 @@ impl Season {
         let dates: Vec<usize> = (0..=span).map(|day| day_of_year(add_days(first, day as i64))).collect();
         let error = |path: &[f64], strength: f64| -> f64 {
             let residual = |(day, value): &(usize, f64)| value - strength * path[*day];
-            values.iter().zip(values.iter().skip(LAG)).map(|(earlier, later)| (residual(later) - residual(earlier)).abs()).sum()
+            values
+                .iter()
+                .zip(values.iter().skip(LAG))
+                .map(|(earlier, later)| (residual(later) - residual(earlier)).abs())
+                .sum()
         };
         let mut best = (ERROR_RATIO_MAX * error(&vec![0.0; span + 1], 0.0), None);
         for width in WIDTHS {

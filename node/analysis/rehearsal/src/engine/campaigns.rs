@@ -75,7 +75,11 @@ impl<'r> Engine<'r> {
         } else {
             let ready = self.state.ready_for_campaign(key).into_iter();
             ready
-                .map(|(_, agent)| TaskChange::Next { agent, campaign: (!is_progressive).then(|| key.1.clone()), is_auto_dialled: is_progressive })
+                .map(|(_, agent)| TaskChange::Next {
+                    agent,
+                    campaign: (!is_progressive).then(|| key.1.clone()),
+                    is_auto_dialled: is_progressive,
+                })
                 .collect()
         };
         for change in changes {

@@ -6,7 +6,7 @@ use strowger_model::command::{Action, Observation};
 use strowger_model::ids::{CallId, LegId, QueueName};
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
 
-use super::{EventQueue, Engine, Event};
+use super::{Engine, Event, EventQueue};
 use crate::RehearseOptions;
 use crate::ivr::take_dtmf;
 use crate::routes::Route;
@@ -96,7 +96,14 @@ impl<'r> LiveCall<'r> {
     }
 
     /// Schedules the caller's next action, if the call has entered another phase.
-    fn plan(&mut self, row: &CallRow, now: u64, model: &ModelSite, options: &RehearseOptions, events: &mut EventQueue<'r>) {
+    fn plan(
+        &mut self,
+        row: &CallRow,
+        now: u64,
+        model: &ModelSite,
+        options: &RehearseOptions,
+        events: &mut EventQueue<'r>,
+    ) {
         let phase = Phase::from_row(row);
         let Some(leg) = row.caller().map(|leg| leg.id).filter(|_| phase != self.phase) else {
             return;
@@ -124,7 +131,10 @@ impl<'r> LiveCall<'r> {
             }
             Phase::Saving => {
                 let recording = row.replicating_recording().map(|spoken| spoken.recording).unwrap_or_default();
-                events.add(now, observe(Observation::AudioStored { leg, recording, is_replicated: true, is_silent: false }));
+                events.add(
+                    now,
+                    observe(Observation::AudioStored { leg, recording, is_replicated: true, is_silent: false }),
+                );
             }
             Phase::Prompt(prompt) => match self.respond(row, (leg, prompt), now, model) {
                 (at, Some(response)) => events.add(at, observe(response)),

@@ -81,7 +81,8 @@ impl DsnReport {
                 _ => matched,
             };
             if bounce.is_hard
-                && let Some(subscriber) = recipient.as_ref().and_then(|address| Subscriber::for_recipient(session, address))
+                && let Some(subscriber) =
+                    recipient.as_ref().and_then(|address| Subscriber::for_recipient(session, address))
             {
                 subscriber.suppress(context, "hard bounce").await?;
             }

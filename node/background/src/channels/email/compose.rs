@@ -48,8 +48,9 @@ pub(super) fn compose(
         let declared = ContentType::parse(&file.media_type).ok().filter(|_| !is_composite);
         let media_type = declared.map_or_else(|| ContentType::parse("application/octet-stream"), Ok);
         let content = bytes.into_body(Some(ContentTransferEncoding::Base64));
-        body = body
-            .singlepart(Attachment::new(label(&file.name)).body(content, media_type.map_err(|error| error.to_string())?));
+        body = body.singlepart(
+            Attachment::new(label(&file.name)).body(content, media_type.map_err(|error| error.to_string())?),
+        );
     }
     header.multipart(body).map_err(|error| error.to_string())
 }
@@ -79,7 +80,8 @@ fn quoted_text(session: &Session, row: &ConversationRow, envelope: &MailEnvelope
 
 /// Sets `From`, `To` and `Cc`, and the SMTP envelope, which omits recipients that already have the message.
 fn addressing(session: &Session, envelope: &MailEnvelope, message: &Message) -> Result<MessageBuilder, String> {
-    let parse = |text: &str| address::to_punycode(text).parse::<Address>().map_err(|_| format!("invalid address {text}"));
+    let parse =
+        |text: &str| address::to_punycode(text).parse::<Address>().map_err(|_| format!("invalid address {text}"));
     let (spec, mut pending) = (&session.spec.email, Vec::new());
     let from = parse(&spec.address)?;
     let alias = spec.aliases.iter().find(|alias| **alias == envelope.from);

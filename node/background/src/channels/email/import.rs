@@ -255,7 +255,12 @@ async fn upload(
 }
 
 /// Sets a message aside as an import problem, with the sender and subject if its header is parseable.
-pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Position, cause: String) -> Result<(), String> {
+pub(super) async fn set_aside(
+    session: &Session,
+    raw: Vec<u8>,
+    position: &Position,
+    cause: String,
+) -> Result<(), String> {
     let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
     let (mut from, subject) = blocking(move || parse::summary(&header)).await.unwrap_or_default();
     if from.address.is_empty() {

@@ -11,11 +11,11 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::backlog::Backlog;
+use super::catch_up::{self, CatchUp};
 use super::cursor::{Cursor, Position};
 use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
-use super::catch_up::{self, CatchUp};
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
 use crate::channels::connector::{Connector, Session, error_text, with_timeout};
@@ -61,7 +61,8 @@ impl Connector for Receiver {
             let next_pass = folder.catch_up.run(&mut imap, &folder.backlog.cursor).await?;
             if due.is_empty() {
                 session.report_success();
-                imap.wait(folder.backlog.time_until_due().min(next_pass).min(RELIST_BACKOFF.delay(idle_listings))).await?;
+                imap.wait(folder.backlog.time_until_due().min(next_pass).min(RELIST_BACKOFF.delay(idle_listings)))
+                    .await?;
                 idle_listings = idle_listings.saturating_add(1);
             }
             if imap.has_new_mail {
@@ -217,7 +218,8 @@ impl Folder {
 
     fn update_alarm(&self) {
         let (alarms, account) = (&self.session.context.alarms, self.session.id.as_str());
-        let mut stuck = self.backlog.pending.iter().filter(|(_, pending)| pending.failures >= limits::FAILURES_BEFORE_ALARM);
+        let mut stuck =
+            self.backlog.pending.iter().filter(|(_, pending)| pending.failures >= limits::FAILURES_BEFORE_ALARM);
         let Some((uid, first)) = stuck.next() else {
             return alarms.clear(code::MAIL_UNFETCHED, account);
         };

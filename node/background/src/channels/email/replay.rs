@@ -68,7 +68,9 @@ impl ErasedSenders {
         for address in addresses {
             tombstones.push(key.hash_email(&address));
             let unlinked = [None, client].map(|client| key.hash_unlinked(&address, client));
-            if unlinked.iter().any(|tombstone| self.times.contains_key(tombstone)) && !is_linked(session, address).await? {
+            if unlinked.iter().any(|tombstone| self.times.contains_key(tombstone))
+                && !is_linked(session, address).await?
+            {
                 tombstones.extend(unlinked);
             }
         }

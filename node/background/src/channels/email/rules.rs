@@ -27,7 +27,8 @@ pub(super) fn evaluate(rules: &[EmailRule], header: &Message<'_>) -> Verdict {
             (name.to_ascii_lowercase(), value.as_text().unwrap_or_default().to_lowercase())
         })
         .collect();
-    let has = |header_name: &str, text: &str| fields.iter().any(|(name, value)| name == header_name && value.contains(text));
+    let has =
+        |header_name: &str, text: &str| fields.iter().any(|(name, value)| name == header_name && value.contains(text));
     let (to, from) = (addresses(header, &RECIPIENT_HEADERS), addresses(header, &SENDER_HEADERS));
     let matching: Vec<&EmailRule> = rules
         .iter()

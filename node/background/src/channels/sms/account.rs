@@ -71,9 +71,10 @@ impl<'a> Account<'a> {
     /// attempts.
     pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
         let rows = self.context.cluster.rows();
-        let last =
-            participants::recent(&*rows, row).find(|earlier| earlier.id < message.id && earlier.sender == MessageSender::Customer);
-        last.and_then(|mut message| message.content.headers.remove(TO_HEADER)).unwrap_or_else(|| self.spec.sms.from.clone())
+        let last = participants::recent(&*rows, row)
+            .find(|earlier| earlier.id < message.id && earlier.sender == MessageSender::Customer);
+        last.and_then(|mut message| message.content.headers.remove(TO_HEADER))
+            .unwrap_or_else(|| self.spec.sms.from.clone())
     }
 
     /// Stores a text, given its sender and [`Self::other_number`].

@@ -141,7 +141,9 @@ impl Bind<'_> {
     async fn store(&self, pdu: &Pdu, delivery: Option<Delivery>) -> Result<(), ApiError> {
         let account = self.account;
         let Some(Delivery { is_national, from, to, coding, data, segment, id, .. }) = delivery else {
-            return account.set_aside(&account.normalise_address("", false), &pdu.body, None, "malformed SMPP PDU").await;
+            return account
+                .set_aside(&account.normalise_address("", false), &pdu.body, None, "malformed SMPP PDU")
+                .await;
         };
         let from = account.normalise_address(&from, is_national);
         let to = account.other_number(&to);

@@ -87,7 +87,12 @@ impl ScreenPopLookup {
         if contact.is_none() && request.screen_pop.until.is_none() {
             return;
         }
-        let response = ScreenPopResponse { crm: request.screen_pop.from, number: request.screen_pop.number, call: request.call, contact };
+        let response = ScreenPopResponse {
+            crm: request.screen_pop.from,
+            number: request.screen_pop.number,
+            call: request.call,
+            contact,
+        };
         let command = Command::crm(request.tenant, CrmChange::ScreenPop(response));
         // If this is lost, the call proceeds anyway, and the next call triggers another lookup.
         if let Err(error) = self.commands.propose(&command, limits::COMMIT_DEADLINE).await {

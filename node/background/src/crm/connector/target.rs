@@ -50,7 +50,12 @@ impl WriteBackTarget {
             Some(CallLogTarget::Line(address)) => {
                 let lookup_spec = LookupSpec::default();
                 let host = LineLookup::new(address, &name.secret(), &lookup_spec, secret, &authorities)?;
-                Ok(Self::Line(Box::new(Mutex::new(LineWriter { host, name: name.clone(), connection: None, last_id: 0 }))))
+                Ok(Self::Line(Box::new(Mutex::new(LineWriter {
+                    host,
+                    name: name.clone(),
+                    connection: None,
+                    last_id: 0,
+                }))))
             }
         }
     }

@@ -35,7 +35,8 @@ pub(super) fn sync(
     let mut url = Url::parse(url).map_err(|reason| SyncAbort::Failed(format!("invalid URL: {reason}")))?;
     let (mut rows, mut count, mut visited) = (JsonRows::new(), 0, HashSet::new());
     for page in 1..=limits::SYNC_MAX_PAGES {
-        let failed = |reason: String| SyncAbort::Failed(if page == 1 { reason } else { format!("page {page}: {reason}") });
+        let failed =
+            |reason: String| SyncAbort::Failed(if page == 1 { reason } else { format!("page {page}: {reason}") });
         if !visited.insert(blake3::hash(url.as_str().as_bytes())) {
             return Err(failed("the pagination leads back to an earlier page".to_owned()));
         }

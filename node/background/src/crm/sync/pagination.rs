@@ -53,9 +53,9 @@ pub(super) fn next_page(
         return match &source.next_page {
             Some(path) => value_at(path).or(link.map(Ok)),
             None => link.map(Ok).or_else(|| NEXT_URL_FIELDS.into_iter().find_map(value_at)).or_else(|| {
-                CURSOR_FIELDS
-                    .into_iter()
-                    .find_map(|(path, parameter)| Some(value_at(path)?.map(|cursor| with_parameter(url, parameter, &cursor))))
+                CURSOR_FIELDS.into_iter().find_map(|(path, parameter)| {
+                    Some(value_at(path)?.map(|cursor| with_parameter(url, parameter, &cursor)))
+                })
             }),
         }
         .transpose();

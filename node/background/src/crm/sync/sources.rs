@@ -172,7 +172,8 @@ impl JsonRows {
 
 /// Parses a JSON row like a row of a CSV file.
 fn parse_json_row(columns: &CustomerColumns, number: u64, row: &Map<String, Value>) -> Result<CustomerLine, String> {
-    let texts = row.iter().map(|(name, value)| cell_text(value).ok_or_else(|| format!("{name} contains nested values")));
+    let texts =
+        row.iter().map(|(name, value)| cell_text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
     columns.parse_row(&Row { line: number, cells: texts, ..Row::default() })
 }

@@ -42,7 +42,8 @@ impl Report<'_> {
         };
         let campaigns = totals.campaigns.iter().map(|(name, counters)| row(name, name, counters));
         let title = t("Total, including manual and case calls", "合计（含手动和工单外呼）");
-        let total = (totals.outbound.outbound > 0 && !self.is_queue_filtered()).then(|| row(title, "", &totals.outbound));
+        let total =
+            (totals.outbound.outbound > 0 && !self.is_queue_filtered()).then(|| row(title, "", &totals.outbound));
         self.section(labelled_table(t("Outbound", "外呼"), campaigns.chain(total)), "")
     }
 

@@ -73,10 +73,15 @@ impl Report<'_> {
         Cell::link(name, calls.href)
     }
 
-    fn stats_table<'t>(&self, [title, heading]: [&str; 2], rows: impl Iterator<Item = (Cell, &'t DialCounts)>) -> Table {
+    fn stats_table<'t>(
+        &self,
+        [title, heading]: [&str; 2],
+        rows: impl Iterator<Item = (Cell, &'t DialCounts)>,
+    ) -> Table {
         let t = translator(self.request.language);
         let headings = HEADINGS.map(|(english, chinese)| t(english, chinese));
-        let rows = rows.map(|(name, counts)| [(heading, name)].into_iter().chain(headings.into_iter().zip(stat_cells(counts))));
+        let rows = rows
+            .map(|(name, counts)| [(heading, name)].into_iter().chain(headings.into_iter().zip(stat_cells(counts))));
         labelled_table(title, rows)
     }
 

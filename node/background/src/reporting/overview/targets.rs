@@ -26,7 +26,8 @@ impl Report<'_> {
             row.push(Cell::new(format!("{} / {count}", count - evaluated.len())));
             summary.push(row);
             for day in &evaluated {
-                let mut row = vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.drivers_label(spec, day))];
+                let mut row =
+                    vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.drivers_label(spec, day))];
                 row.extend(self.result_cells(name, goal, day));
                 breaches.push(row);
             }

@@ -6,12 +6,16 @@ use strowger_analytics::statistics::StatsInterval;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
-use super::{ReportRun, RenderedFile, export_with};
+use super::{RenderedFile, ReportRun, export_with};
 use crate::reporting::overview::{self, Request};
 use crate::reporting::statements::site_language;
 
 /// Writes the file. A client's report shows what that client's token would.
-pub(super) async fn render_file(context: &Arc<NodeContext>, report_run: &ReportRun, scope: AccessScope) -> Result<RenderedFile, String> {
+pub(super) async fn render_file(
+    context: &Arc<NodeContext>,
+    report_run: &ReportRun,
+    scope: AccessScope,
+) -> Result<RenderedFile, String> {
     let request = {
         let state = context.state.read();
         Request {
@@ -30,5 +34,9 @@ pub(super) async fn render_file(context: &Arc<NodeContext>, report_run: &ReportR
     let export = export_with(Arc::clone(context), move |_, path| {
         std::fs::write(path, document.html()?).map_err(|error| error.to_string())
     });
-    Ok(RenderedFile { temp: export.await?, name: report_run.file_name(), media_type: strowger_formats::document::MEDIA_TYPE })
+    Ok(RenderedFile {
+        temp: export.await?,
+        name: report_run.file_name(),
+        media_type: strowger_formats::document::MEDIA_TYPE,
+    })
 }

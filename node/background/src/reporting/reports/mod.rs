@@ -13,7 +13,7 @@ use jiff::tz::TimeZone;
 use strowger_analytics::statistics::{self, IntervalSelection, StatsGrouping, StatsInterval};
 use strowger_model::ids::{AgentId, ReportName, TenantId};
 use strowger_model::ports::RowsRead;
-use strowger_model::site::{ReportInterval, ReportSchedule, ReportFormat, ReportSubject, ReportSpec};
+use strowger_model::site::{ReportFormat, ReportInterval, ReportSchedule, ReportSpec, ReportSubject};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
@@ -23,7 +23,7 @@ use strowger_supervisor::task;
 
 pub use self::queue::run;
 use crate::delivery::report_columns;
-use crate::delivery::report_files::{TempReport, TEMP_PREFIX, report_dir};
+use crate::delivery::report_files::{TEMP_PREFIX, TempReport, report_dir};
 use crate::delivery::spreadsheet::Sheet;
 use crate::reporting::limits;
 
@@ -193,8 +193,13 @@ impl ReportRun {
             // Statements are rendered separately.
             ReportSubject::Calls | ReportSubject::Statement => None,
         };
-        let stats =
-            grouping.map(|grouping| IntervalSelection { of: grouping, name: None, by: self.interval(), from: self.from, to: self.to });
+        let stats = grouping.map(|grouping| IntervalSelection {
+            of: grouping,
+            name: None,
+            by: self.interval(),
+            from: self.from,
+            to: self.to,
+        });
         ExportTable {
             contents: stats.map_or(ExportContents::Calls(self.from, self.to), ExportContents::Stats),
             scope,

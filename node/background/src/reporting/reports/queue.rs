@@ -12,7 +12,7 @@ use strowger_model::ids::{NodeId, ReportName, TenantId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::operations::job::QueueId;
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
-use strowger_model::site::{ReportSchedule, ReportFormat, ReportSubject};
+use strowger_model::site::{ReportFormat, ReportSchedule, ReportSubject};
 use strowger_model::time::TimeMs;
 use strowger_platform::config::MailConfig;
 use strowger_platform::masking::Mask;
@@ -21,7 +21,9 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_state::State;
 use strowger_supervisor::task;
 
-use super::{ReportRun, RenderedFile, remove_temp_files, content_type, export_table, html, store_file, saved, statement};
+use super::{
+    RenderedFile, ReportRun, content_type, export_table, html, remove_temp_files, saved, statement, store_file,
+};
 use crate::delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use crate::delivery::report_files::report_dir;
 use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
@@ -163,7 +165,8 @@ impl ReportQueue {
     async fn render(&self, report_run: &ReportRun, job: &Job) -> Result<Vec<RenderedFile>, Failure> {
         let _guard = self.render_lock.lock().await;
         self.render_files(report_run).await.map_err(|reason| {
-            let is_backfilling = report_run.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
+            let is_backfilling =
+                report_run.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
             if is_backfilling || !self.context.facade.has_disk_space() {
                 Failure::provider(reason)
             } else if job.attempts + 1 < limits::RENDER_ATTEMPTS {

@@ -18,7 +18,7 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_service::statistics::sql::{QueryKind, viewer};
 use strowger_supervisor::task;
 
-use super::{ReportRun, RenderedFile, content_type, export_with};
+use super::{RenderedFile, ReportRun, content_type, export_with};
 use crate::delivery::personal_reports;
 use crate::delivery::report_files::report_dir;
 use crate::delivery::spreadsheet::{Column, Kind, Sheet};

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use strowger_service::NodeContext;
 use strowger_service::clients::billing::BillingMonth;
 
-use super::{ReportRun, RenderedFile, export_with};
+use super::{RenderedFile, ReportRun, export_with};
 use crate::reporting::statements::{self, StatementAudience, StatementFileFormat};
 
 /// Renders the files. They go to the client, so internal costs are omitted.
-pub(super) async fn render_files(context: &Arc<NodeContext>, report_run: &ReportRun) -> Result<Vec<RenderedFile>, String> {
+pub(super) async fn render_files(
+    context: &Arc<NodeContext>,
+    report_run: &ReportRun,
+) -> Result<Vec<RenderedFile>, String> {
     let client = report_run.spec.client.as_ref();
     let client = client.ok_or("the report has no `client` set")?;
     let (month, audience) = {

@@ -6,8 +6,8 @@ use strowger_api::STAT_DEFINITIONS;
 use strowger_model::conversation::Medium;
 use strowger_model::ivr::speech::Language;
 use strowger_model::site::{PricedUnit, SlaSpec};
-use strowger_model::statistics::statement::{Statement, StatementStat};
 use strowger_model::statistics::counters::Formula;
+use strowger_model::statistics::statement::{Statement, StatementStat};
 
 use crate::reporting::format::{channel, translator};
 

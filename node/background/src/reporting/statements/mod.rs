@@ -6,11 +6,11 @@
 //! differences can be reported.
 
 mod channels;
+mod labels;
 mod page;
 mod quality;
 mod sheet;
 mod view;
-mod labels;
 
 use std::path::Path;
 use std::sync::Arc;

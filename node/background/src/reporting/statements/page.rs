@@ -7,8 +7,8 @@ use serde_json::json;
 use strowger_api::{Statement, StatementCharge};
 use strowger_model::ivr::speech::Language;
 
-use super::view::{format_time, format_value};
 use super::labels::{LABELS, label, translate};
+use super::view::{format_time, format_value};
 
 /// The `.html` extension enables auto-escaping, since names and outcomes may contain any character.
 const TEMPLATE_NAME: &str = "page.html";

@@ -7,9 +7,9 @@ use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 use strowger_api::{Statement, StatementCharge, StatementMetric};
 use strowger_model::ivr::speech::Language;
 
+use super::labels::label;
 use super::page::SECTIONS;
 use super::view::format_time;
-use super::labels::label;
 
 /// Excel's paper size code for A4.
 const A4: u8 = 9;
@@ -120,7 +120,11 @@ impl SheetWriter<'_> {
         Ok(())
     }
 
-    fn metrics<'f>(&mut self, section: &str, lines: impl Iterator<Item = &'f StatementMetric>) -> Result<(), XlsxError> {
+    fn metrics<'f>(
+        &mut self,
+        section: &str,
+        lines: impl Iterator<Item = &'f StatementMetric>,
+    ) -> Result<(), XlsxError> {
         let mut lines = lines.peekable();
         if lines.peek().is_none() {
             return Ok(());

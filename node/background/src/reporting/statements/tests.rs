@@ -11,8 +11,8 @@ use strowger_model::keys::site_key;
 use strowger_model::ports::Row;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{PricedUnit, Site};
-use strowger_model::statistics::statement::StatementStat;
 use strowger_model::statistics::counters::{StatsCounters, Subject, interval_key};
+use strowger_model::statistics::statement::StatementStat;
 
 use super::*;
 

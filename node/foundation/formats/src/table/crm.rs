@@ -103,7 +103,8 @@ pub fn schema_with<'k>(
             "price" => "preis amount betrag 价格 金额",
             _ => "",
         };
-        let mut field = index.map_or_else(|| Field::new(&kind_field.name, synonyms), |index| schema.fields.remove(index));
+        let mut field =
+            index.map_or_else(|| Field::new(&kind_field.name, synonyms), |index| schema.fields.remove(index));
         field.synonyms.insert(0, kind_field.title.clone());
         field.format = match kind_field.value_type.as_str() {
             "number" => CellFormat::Number,

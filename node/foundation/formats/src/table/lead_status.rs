@@ -25,7 +25,8 @@ const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain d
     robinsonliste sperrliste werbesperre nichtmehranrufen nepasappeler nollamar 黑名单 请勿来电 免打扰";
 
 /// Words that mean do-not-call only as a whole status or heading.
-const DNC_STANDALONE: &str = "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
+const DNC_STANDALONE: &str =
+    "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
 
 /// Values of a consent column that mean no consent, besides a plain no.
 const NO_CONSENT: &str =

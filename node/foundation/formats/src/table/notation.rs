@@ -261,7 +261,11 @@ impl Evidence {
         if let [(_, Some(first_line)), (_, Some(second_line)), ..] = self.candidates[..]
             && first_line != second_line
         {
-            what = format!("{what}, because lines {} and {} disagree", first_line.min(second_line), first_line.max(second_line));
+            what = format!(
+                "{what}, because lines {} and {} disagree",
+                first_line.min(second_line),
+                first_line.max(second_line)
+            );
         }
         let flags: Vec<&str> = self.candidates.iter().map(|(notation, _)| notation.flag()).collect();
         let example = if self.format == CellFormat::Date { "2026-03-04" } else { "1299.00" };

@@ -214,7 +214,10 @@ impl User {
             return invalid("the password is missing", "give the row as many fields as the header");
         }
         for (what, text) in [("invalid password", &user.password), ("invalid name", &user.name)] {
-            if text.as_ref().is_some_and(|text| text.chars().count() > TEXT_CHARS_MAX || text.contains(char::is_control)) {
+            if text
+                .as_ref()
+                .is_some_and(|text| text.chars().count() > TEXT_CHARS_MAX || text.contains(char::is_control))
+            {
                 return invalid(what, "use up to 64 printable characters");
             }
         }

@@ -8,8 +8,8 @@ use url::Url;
 
 use super::{invalid, outbound, parse_roots, read_file};
 use crate::continuous_backup::Settings;
-use crate::operator_error::OperatorError;
 use crate::object_store::{Archive, Backend, S3};
+use crate::operator_error::OperatorError;
 use crate::toml_reader::{Located, Section};
 
 const AFTER_DAYS: u64 = 30;

@@ -18,11 +18,11 @@ use std::path::{Path, PathBuf};
 use rustls_pki_types::CertificateDer;
 use strowger_model::cluster::zone;
 
-use crate::operator_error::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
 use crate::http_client::parse_ca_certificates;
 use crate::http_client::proxy::ProxySettings;
 use crate::object_store::Archive;
+use crate::operator_error::{OperatorError, code};
 use crate::toml_reader::{Located, Section, TomlErrorCodes, TomlSource};
 use crate::{limits, mail_server};
 
@@ -484,8 +484,9 @@ fn read_mail(section: &mut Section<'_, '_>, dir: &Path) -> Result<Option<MailCon
     let Some(server) = server else {
         return Ok(None);
     };
-    let reject =
-        |what: String, next: &str, location: String| Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(location));
+    let reject = |what: String, next: &str, location: String| {
+        Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(location))
+    };
     if !mail_server::is_server_url(&server.value) {
         let what = "`server` in [mail] is not a valid SMTP URL".to_owned();
         let next = "use a URL such as \"smtps://mail.example\"";

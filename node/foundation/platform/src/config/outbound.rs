@@ -7,10 +7,10 @@ use rustls_pki_types::DnsName;
 use ureq::Proxy;
 
 use super::MailConfig;
-use crate::operator_error::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
 use crate::http_client::parse_ca_certificates;
 use crate::http_client::proxy::{self, ProxySettings};
+use crate::operator_error::{OperatorError, code};
 use crate::toml_reader::{Located, Section};
 
 type Text = Option<Located<String>>;

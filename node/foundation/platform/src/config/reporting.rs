@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 use rustls_pki_types::CertificateDer;
 use url::Url;
 
-use super::outbound::{read_content, invalid, text};
+use super::outbound::{invalid, read_content, text};
 use crate::operator_error::OperatorError;
 use crate::toml_reader::{Located, Section};
 

@@ -13,8 +13,8 @@ use url::form_urlencoded::byte_serialize;
 
 use super::{TIMED_OUT, agent, describe_error, parse_json};
 use crate::alarms::wall;
-use crate::operator_error::printable;
 use crate::limits;
+use crate::operator_error::printable;
 
 /// Assumed when the server states no lifetime, as Salesforce does.
 const DEFAULT_LIFETIME_S: u64 = 3_600;

@@ -72,8 +72,11 @@ impl LineLookup {
         secret: &str,
         authorities: &[CertificateDer<'_>],
     ) -> Result<Self, String> {
-        let tls =
-            if authorities.is_empty() { None } else { Some(tls(address, authorities).map_err(|reason| reason.to_string())?) };
+        let tls = if authorities.is_empty() {
+            None
+        } else {
+            Some(tls(address, authorities).map_err(|reason| reason.to_string())?)
+        };
         Ok(Self {
             address: address.to_owned(),
             name: name.clone(),
@@ -125,7 +128,11 @@ impl LineLookup {
     }
 
     /// Sends one request. `None` if the connection is lost before the response.
-    async fn query_once(&self, (key, is_sensitive): (&str, bool), deadline: Instant) -> Option<Result<LookupResult, String>> {
+    async fn query_once(
+        &self,
+        (key, is_sensitive): (&str, bool),
+        deadline: Instant,
+    ) -> Option<Result<LookupResult, String>> {
         let connection = match timeout_at(deadline, self.connection()).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(reason)) => return Some(Err(reason)),
@@ -220,7 +227,12 @@ pub fn challenge_response(secret: &str, challenge: &str) -> String {
 }
 
 /// Sends requests and dispatches responses, until the connection is lost, or is dropped with no request still waiting.
-async fn run_connection(mut lines: LineConnection, mut requests: mpsc::Receiver<LineRequest>, name: LookupName, spec: LookupSpec) {
+async fn run_connection(
+    mut lines: LineConnection,
+    mut requests: mpsc::Receiver<LineRequest>,
+    name: LookupName,
+    spec: LookupSpec,
+) {
     let mut pending: BTreeMap<u64, ReplySender> = BTreeMap::new();
     let mut last_id = 0;
     loop {

@@ -5,7 +5,6 @@
 //! host behaves: see [`circuit_breaker`]. When a host stops responding, callers fail fast while the node probes it
 //! until it recovers.
 
-pub mod result;
 pub mod circuit_breaker;
 pub mod customers;
 #[cfg(test)]
@@ -13,6 +12,7 @@ mod host_tests;
 pub mod http;
 pub mod limits;
 pub mod line;
+pub mod result;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,15 +35,15 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use self::result::LookupResult;
 use self::circuit_breaker::{CircuitBreaker, LookupBackend};
 use self::customers::CustomerLookup;
 use self::http::HttpLookup;
 use self::line::LineLookup;
+use self::result::LookupResult;
 use crate::alarms::NodeAlarms;
 use crate::failure::Backoff;
-use crate::operator_error::code;
 use crate::http_client::{Credential, parse_ca_certificates};
+use crate::operator_error::code;
 use crate::secrets::Vault;
 
 /// One lookup's counters on this node, since startup or its last configuration change.
@@ -188,7 +188,12 @@ impl Lookups {
     }
 
     /// Raises the alarm if a host rejects many consecutive keys, and clears it once the host returns a result again.
-    fn update_rejection_alarm(&self, name: &LookupName, breaker: &CircuitBreaker, result: &Result<LookupResult, String>) {
+    fn update_rejection_alarm(
+        &self,
+        name: &LookupName,
+        breaker: &CircuitBreaker,
+        result: &Result<LookupResult, String>,
+    ) {
         match result {
             Ok(LookupResult::Refused(reason)) if breaker.is_rejecting_all() => self.raise_alarm(name, reason),
             Ok(_) if breaker.take_recovered() => {

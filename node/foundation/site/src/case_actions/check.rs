@@ -47,7 +47,12 @@ impl ActionCheck<'_> {
     }
 
     /// Checks a name that has no section of its own.
-    fn check_known<'k>(&self, what: &str, name: &str, known: impl Iterator<Item = &'k str>) -> Result<(), OperatorError> {
+    fn check_known<'k>(
+        &self,
+        what: &str,
+        name: &str,
+        known: impl Iterator<Item = &'k str>,
+    ) -> Result<(), OperatorError> {
         let known: BTreeSet<&str> = known.collect();
         if known.contains(name) {
             return Ok(());

@@ -259,7 +259,11 @@ impl Editor {
         let empty = Values::new();
         for (key, old, new) in differences(old.unwrap_or(&empty), new.unwrap_or(&empty)) {
             let client = self.client.as_ref().map(ClientName::as_str);
-            if is_create_or_delete && key == "client" && client.is_some() && old.or(new).and_then(Value::as_str) == client {
+            if is_create_or_delete
+                && key == "client"
+                && client.is_some()
+                && old.or(new).and_then(Value::as_str) == client
+            {
                 continue;
             }
             if !self.may_set(section, key) || is_shared && key != "queues" {

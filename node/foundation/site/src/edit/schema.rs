@@ -54,7 +54,9 @@ impl Section {
         let keys = tables.iter().copied().flatten().map(|key| Key {
             name: key.name,
             kind: key.describe_type(defaults),
-            default: key.format_value(defaults).filter(|value| !key.is_required && !matches!(value.as_str(), "" | "none")),
+            default: key
+                .format_value(defaults)
+                .filter(|value| !key.is_required && !matches!(value.as_str(), "" | "none")),
             excludes: alternatives(tables, key.name),
             example: key.example,
             description: key.description,

@@ -211,7 +211,8 @@ fn unassigned_agent_with_voicemail_cannot_be_claimed() {
     for (line, is_permitted) in [("create agent li extension=2001", false), ("create agent li extension=1002", true)] {
         let mut draft = open_draft(&apply_edit(&admin_editor(), line).expect(line));
         let edit = json!({"op": "update", "section": "agent", "name": "li", "values": {"queues": "sales"}});
-        let result = sales_supervisor().edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new());
+        let result =
+            sales_supervisor().edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &Files::new());
         assert_eq!(result.is_ok(), is_permitted, "{line}");
     }
 }

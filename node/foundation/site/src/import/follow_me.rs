@@ -19,9 +19,8 @@ pub(super) fn to_change(site: &Site, directory: &Directory, user: &mut User) -> 
         if !matches!(&destination, Destination::Trunk { .. })
             && !matches!(&destination, Destination::Extension(other) if other.as_str() != user.extension)
         {
-            user.notes.push(format!(
-                "Follow Me number \"{entry:.40}\" ignored: it matches no other extension and no route"
-            ));
+            user.notes
+                .push(format!("Follow Me number \"{entry:.40}\" ignored: it matches no other extension and no route"));
         } else if matches!(&destination, Destination::Trunk { number, .. } if is_barred(site, &from, number)) {
             user.notes.push(format!("Follow Me number \"{entry:.40}\" ignored: it is barred"));
         } else if !numbers.contains(&to) {

@@ -139,7 +139,8 @@ impl Settings {
             pickup: site.codes.pickup.clone(),
             messages: site.codes.messages.clone(),
             zone: Zone::from_name(&site.timezone),
-            phonebook: primary.and_then(|primary| Phonebook::for_phone(site, phone, SocketAddr::new(primary, ports.files))),
+            phonebook: primary
+                .and_then(|primary| Phonebook::for_phone(site, phone, SocketAddr::new(primary, ports.files))),
             lines,
             unused_lines,
         })

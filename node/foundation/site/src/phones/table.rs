@@ -92,9 +92,13 @@ fn parse_blf_target(site: &Site, text: &str) -> Result<Target, PhoneValidationEr
 pub fn read_table(site: &Site, sheet: Sheet<'_>) -> Result<(Vec<PhoneSpec>, Vec<String>), InvalidSheet> {
     let mut lines = BTreeMap::new();
     sheet.read(site, &pbx::phones(), pbx::require_phones, PHONES_PER_COMMAND, |table, row| {
-        let phone = parse_request(site, request_from_row(table, row)?).map_err(|(what, next)| Error::new(what, next))?;
+        let phone =
+            parse_request(site, request_from_row(table, row)?).map_err(|(what, next)| Error::new(what, next))?;
         if let Some(first_line) = lines.insert(phone.mac, row.line) {
-            return Err(Error::new(format!("phone {} is already on line {first_line}", phone.mac), "remove one of them"));
+            return Err(Error::new(
+                format!("phone {} is already on line {first_line}", phone.mac),
+                "remove one of them",
+            ));
         }
         Ok(phone)
     })

@@ -115,7 +115,9 @@ mod tests {
             let text = render(template, escaping, &with_password(Some(SPECIAL_CHARS))).expect("valid");
             let found = match escaping {
                 TemplateEscaping::Lines => text.contains(&format!(".password = {SPECIAL_CHARS}\n")),
-                TemplateEscaping::Xml => text.split(['<', '>', '"']).any(|value| value == escape(SPECIAL_CHARS, escaping)),
+                TemplateEscaping::Xml => {
+                    text.split(['<', '>', '"']).any(|value| value == escape(SPECIAL_CHARS, escaping))
+                }
             };
             assert!(found, "{}: {text}", model.name);
         }

@@ -8,7 +8,7 @@ use strowger_platform::toml_reader::Located;
 
 use crate::keys::{ExtensionKey, SiteKey};
 use crate::read::{Part, SiteReader, invalid_value, value_error};
-use crate::{range, display};
+use crate::{display, range};
 
 /// Longer names would take too long to spell out.
 const DIRECTORY_NAME_MAX: usize = 64;

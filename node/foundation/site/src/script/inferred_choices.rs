@@ -67,14 +67,16 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
         let (mut found, mut is_explicit) = (BTreeSet::new(), false);
         for (&(start, low), &(end, high)) in numbers.iter().zip(numbers.iter().skip(1)) {
             let connector = &words[end - 1..end];
-            let is_range = has_any(connector, RANGE) || has_any(connector, "and") && has_any(&words[..start], "between");
+            let is_range =
+                has_any(connector, RANGE) || has_any(connector, "and") && has_any(&words[..start], "between");
             if is_range {
                 found.extend(low.min(high)..=low.max(high).min(max));
             }
             is_explicit |= low <= max && (is_range || end == start + 2 && has_any(connector, OR));
         }
         let has_label = numbers.iter().any(|(at, _)| is_followed_by(&words, *at, "for is means"));
-        lists_choices |= has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
+        lists_choices |=
+            has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
         if lists_choices {
             choices.extend(found);
             choices.extend(numbers.iter().map(|(_, key)| *key).filter(|key| *key <= max));

@@ -85,7 +85,8 @@ impl Manager {
         if !self.session.can_transfer_as(transferor.leg)? {
             return Err("Permission denied".into());
         }
-        let (call, transferor) = (transferor.call.id.to_string(), transferor.leg.extension.as_ref().map(ToString::to_string));
+        let (call, transferor) =
+            (transferor.call.id.to_string(), transferor.leg.extension.as_ref().map(ToString::to_string));
         self.session.command(Action::CallTransfer { call, to, by: transferor, consult }).await?;
         Ok(())
     }
@@ -124,6 +125,7 @@ pub(super) fn all_channels(calls: &[Arc<Call>]) -> impl Iterator<Item = Channel<
 /// Looks up the channel whose name or `Uniqueid` matches the `Channel` header.
 pub(super) fn requested_channel<'c>(calls: &'c [Arc<Call>], request: &Request) -> Outcome<Channel<'c>> {
     let name = request.get("Channel").ok_or("No channel specified")?;
-    let found = all_channels(calls).find(|channel| channel.name().eq_ignore_ascii_case(name) || channel.unique_id() == name);
+    let found =
+        all_channels(calls).find(|channel| channel.name().eq_ignore_ascii_case(name) || channel.unique_id() == name);
     found.ok_or_else(|| "No such channel".into())
 }

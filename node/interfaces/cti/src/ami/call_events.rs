@@ -179,7 +179,8 @@ impl<'u> Transition<'u> {
 
     fn leave_queue(&self, events: &mut Events) -> Option<()> {
         let (before, after) = (self.before?, self.after);
-        let queue_entry = active_queue_entry(before).filter(|old| active_queue_entry(after).is_none_or(|new| new.order != old.order))?;
+        let queue_entry = active_queue_entry(before)
+            .filter(|old| active_queue_entry(after).is_none_or(|new| new.order != old.order))?;
         let caller = self.current(channels(before).next()?);
         let is_same_entry = after.row.queue_entry.as_ref().is_some_and(|new| new.order == queue_entry.order);
         let (position, count) = match is_same_entry {
@@ -207,8 +208,8 @@ impl<'u> Transition<'u> {
     }
 
     fn join_queue(&self, events: &mut Events) -> Option<()> {
-        let queue_entry =
-            active_queue_entry(self.after).filter(|new| self.before.and_then(active_queue_entry).is_none_or(|old| old.order != new.order))?;
+        let queue_entry = active_queue_entry(self.after)
+            .filter(|new| self.before.and_then(active_queue_entry).is_none_or(|old| old.order != new.order))?;
         let caller = channels(self.after).next()?;
         emit_application(caller, "Queue", queue_entry.queue.as_str(), events);
         events
@@ -273,8 +274,8 @@ impl<'u> Transition<'u> {
     /// Reports a transfer once the transferor has dropped out.
     fn emit_transfer(&self, events: &mut Events) -> Option<()> {
         let old = committed_transfer(self.before?);
-        let transfer =
-            committed_transfer(self.after).filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
+        let transfer = committed_transfer(self.after)
+            .filter(|new| old.is_none_or(|old| (old.leg, old.at) != (new.leg, new.at)))?;
         let transferor = *self.old_bridge.iter().find(|channel| channel.leg.id == transfer.leg)?;
         let transferee = *self.old_bridge.iter().find(|channel| channel.leg.id != transfer.leg)?;
         if !transfer.is_attended && transfer.consult.is_none() {

@@ -80,7 +80,8 @@ impl Filters {
     /// Sets the classes from a boolean, a number or a list. Returns whether any is on.
     pub(super) fn set_mask(&mut self, mask: &str) -> bool {
         let is_listed = |class: &Class| {
-            mask.split(',').any(|name| class.privilege().split(',').any(|privilege| privilege.eq_ignore_ascii_case(name.trim())))
+            mask.split(',')
+                .any(|name| class.privilege().split(',').any(|privilege| privilege.eq_ignore_ascii_case(name.trim())))
         };
         let bits: u32 = match (mask.parse::<u32>(), parse_bool(mask)) {
             (Ok(bits), _) => bits,

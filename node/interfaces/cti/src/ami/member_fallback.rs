@@ -16,7 +16,13 @@ impl Manager {
         let command = match action {
             Action::QueueJoin { agent, queue, paused, reason, .. } => {
                 if !current.queues.contains(&QueueName::from(queue.as_str())) {
-                    self.session.start_temporary_assignment(NewTemporaryAssignment { queue, agent: agent.clone(), for_s: TEMPORARY_ASSIGNMENT_S }).await?;
+                    self.session
+                        .start_temporary_assignment(NewTemporaryAssignment {
+                            queue,
+                            agent: agent.clone(),
+                            for_s: TEMPORARY_ASSIGNMENT_S,
+                        })
+                        .await?;
                 }
                 if !current.signed_in {
                     self.session.command(Action::AgentSignIn { agent: agent.clone(), extension: None }).await?;

@@ -38,7 +38,8 @@ impl<'a> Member<'a> {
         let membership = agent.memberships.get(queue);
         let endpoint = agent.extension.as_ref().map_or(agent.id.as_str(), |number| number.as_str());
         let unlabelled = MemberLabels::default();
-        let (name, interface) = member_names(membership.map_or(&unlabelled, |membership| &membership.labels), &agent.name, endpoint);
+        let (name, interface) =
+            member_names(membership.map_or(&unlabelled, |membership| &membership.labels), &agent.name, endpoint);
         let unix_s = |at: Option<TimeMs>| at.map_or(0, |at| at.0 / 1_000);
         let calls = membership.map_or(0, |membership| membership.calls);
         Some(Self {

@@ -18,7 +18,7 @@ use self::hints::{Hints, split_caller_id};
 use super::Manager;
 use super::call_actions::all_channels;
 use super::call_events::dial_status;
-use super::channel::{INTERNAL, channels, parse_endpoint, or_unknown};
+use super::channel::{INTERNAL, channels, or_unknown, parse_endpoint};
 use super::filter::Class;
 use super::message::{Request, parse_bool};
 use super::response::{Outcome, Response};

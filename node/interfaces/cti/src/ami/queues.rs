@@ -55,10 +55,9 @@ impl Manager {
                 .put("ServicelevelPerf2", level2)
                 .put("Weight", queue.weight);
             for member in members(&agents, &queue.name) {
-                if request
-                    .get("Member")
-                    .is_none_or(|only| only == member.name || only == member.interface || matches_interface(member.agent, only))
-                {
+                if request.get("Member").is_none_or(|only| {
+                    only == member.name || only == member.interface || matches_interface(member.agent, only)
+                }) {
                     member.put(&mut response.item("QueueMember"), ["Name", "Location"]);
                 }
             }

@@ -43,7 +43,9 @@ impl Manager {
             );
         }
         // Asterisk counts channels here.
-        message.put("CoreCurrentCalls", all_channels(&self.session.calls()).count()).put("CoreProcessedCalls", processed);
+        message
+            .put("CoreCurrentCalls", all_channels(&self.session.calls()).count())
+            .put("CoreProcessedCalls", processed);
         Ok(())
     }
 

@@ -133,7 +133,8 @@ impl Services {
         }
         let (call, requester) = self.connection(request, "activeCall")?;
         let to = required(request, "deviceToJoin")?;
-        let join = Action::CallJoin { call: call.source.id.to_string(), to: Some(to.to_owned()), by: Some(requester.device) };
+        let join =
+            Action::CallJoin { call: call.source.id.to_string(), to: Some(to.to_owned()), by: Some(requester.device) };
         Ok((join, Some(connection_id("conferencedCall", &call.id, to))))
     }
 
@@ -151,8 +152,11 @@ impl Services {
             ));
         }
         let target = active.connections.iter().find(|connection| connection.device != requester.device);
-        let transferred =
-            Some(connection_id("transferredCall", &held.id, target.map_or(&active.called, |connection| &connection.device)));
+        let transferred = Some(connection_id(
+            "transferredCall",
+            &held.id,
+            target.map_or(&active.called, |connection| &connection.device),
+        ));
         let call = held.id.clone();
         Ok(match (&*request.name, held.source.id == active.source.id) {
             ("TransferCall", true) => (Action::CallComplete { call }, transferred),
@@ -175,7 +179,12 @@ impl Services {
 }
 
 fn transfer(call: &Call, requester: &Connection, to: &str, consult: bool) -> Action {
-    Action::CallTransfer { call: call.source.id.to_string(), to: to.to_owned(), by: Some(requester.device.clone()), consult }
+    Action::CallTransfer {
+        call: call.source.id.to_string(),
+        to: to.to_owned(),
+        by: Some(requester.device.clone()),
+        consult,
+    }
 }
 
 fn clear(cleared: &Call) -> Action {

@@ -138,8 +138,11 @@ impl Events {
 
     /// Reports a consult that ended without a transfer: its parties were merged into the call, or cleared.
     fn end_consult(&mut self, call: &mut Call, mut consult: Call, target: &Call) {
-        let (initiator, consulted): (Vec<_>, Vec<_>) =
-            consult.connections.iter().cloned().partition(|connection| call.connection_at(&connection.device).is_some());
+        let (initiator, consulted): (Vec<_>, Vec<_>) = consult
+            .connections
+            .iter()
+            .cloned()
+            .partition(|connection| call.connection_at(&connection.device).is_some());
         let added = consulted.iter().find(|connection| target.connection_at(&connection.device).is_some());
         if let Some((initiator, added)) = initiator.first().zip(added) {
             self.release(call, target);
@@ -170,7 +173,9 @@ impl Events {
         let mut head = vec![connection_id("primaryOldCall", &call.id, &initiator.device)];
         if let Some(secondary) = &secondary {
             head.push(connection_id("secondaryOldCall", &secondary.id, &initiator.device));
-            call.connections.extend(secondary.connections.iter().filter(|connection| connection.device != initiator.device).cloned());
+            call.connections.extend(
+                secondary.connections.iter().filter(|connection| connection.device != initiator.device).cloned(),
+            );
         }
         let observers = set_state(call, initiator, state);
         let items = call.connections.iter().map(|connection| {
@@ -180,7 +185,11 @@ impl Events {
                 .with_all(old.map(|old| connection_id("oldConnection", &old.id, &connection.device)))
                 .with(number_or_unknown("deviceID", &connection.number).wrap_in(&["endpoint"]))
         });
-        head.extend([subject(names[0], &initiator.number), subject(names[1], to), Element::new(names[2]).with_all(items)]);
+        head.extend([
+            subject(names[0], &initiator.number),
+            subject(names[1], to),
+            Element::new(names[2]).with_all(items),
+        ]);
         let tail = vec![Element::leaf("cause", causes[usize::from(secondary.is_some())])];
         self.push(call, kind, head, tail, observers);
     }
@@ -240,7 +249,10 @@ impl Events {
     /// Reports a single-step conference. The row does not record the requester, so the last connected extension is
     /// reported.
     fn add_party(&mut self, call: &mut Call, added: &Connection) {
-        let initiator = call.connections.iter().rfind(|connection| connection.state == State::Connected && connection.device == connection.number);
+        let initiator = call
+            .connections
+            .iter()
+            .rfind(|connection| connection.state == State::Connected && connection.device == connection.number);
         if let Some(initiator) = initiator.cloned() {
             set_state(call, added, added.state);
             self.merge(CONFERENCED, call, None, (&initiator, &added.number));
@@ -253,7 +265,9 @@ impl Events {
         dropped.retain(|connection| target.connection_at(&connection.device).is_none());
         let row = &target.source.row;
         dropped.sort_by_key(|connection| {
-            connection.leg.is_none_or(|leg| row.leg(leg).is_some_and(|leg| matches!(leg.desired, DesiredLegState::End(_))))
+            connection
+                .leg
+                .is_none_or(|leg| row.leg(leg).is_some_and(|leg| matches!(leg.desired, DesiredLegState::End(_))))
         });
         for connection in &dropped {
             let mut others = target.connections.iter().skip(1);
@@ -352,7 +366,8 @@ fn set_state(call: &mut Call, connection: &Connection, state: State) -> Observer
         Some(existing) => existing.state = state,
         None => call.connections.push(Connection { state, ..connection.clone() }),
     }
-    let observers = call.connections.iter().map(|connection| (connection.device.clone(), Some(connection.state))).collect();
+    let observers =
+        call.connections.iter().map(|connection| (connection.device.clone(), Some(connection.state))).collect();
     call.connections.retain(|connection| connection.state != State::Null);
     observers
 }

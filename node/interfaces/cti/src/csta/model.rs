@@ -162,8 +162,11 @@ pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
 }
 
 fn is_party(row: &CallRow, leg: &Leg) -> bool {
-    let is_ending =
-        row.legs.iter().filter(|leg_row| leg_row.id == leg.id).all(|leg| matches!(leg.desired, DesiredLegState::End(_)));
+    let is_ending = row
+        .legs
+        .iter()
+        .filter(|leg_row| leg_row.id == leg.id)
+        .all(|leg| matches!(leg.desired, DesiredLegState::End(_)));
     // When a leg ends during a consultation, it determines the outcome of both calls, so it is reported together with
     // that outcome.
     let is_held = row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);

@@ -90,10 +90,9 @@ impl Monitors {
     }
 
     fn observes(&self, call: &Call) -> bool {
-        let mut objects = call
-            .connections
-            .iter()
-            .flat_map(|connection| [MonitorObject::Device(connection.device.clone()), MonitorObject::CallsVia(connection.device.clone())]);
+        let mut objects = call.connections.iter().flat_map(|connection| {
+            [MonitorObject::Device(connection.device.clone()), MonitorObject::CallsVia(connection.device.clone())]
+        });
         self.followers.contains_key(&call.id) || objects.any(|object| self.by_object.contains_key(&object))
     }
 

@@ -128,7 +128,9 @@ impl Services {
             messages.push(dialog.message("RouteEnd"));
         }
         let live_call = self.session.calls().into_iter().find(|live| live.id == id);
-        let is_held = live_call.is_some_and(|live| live.row.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.route_until.is_some()));
+        let is_held = live_call.is_some_and(|live| {
+            live.row.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.route_until.is_some())
+        });
         let action = match target {
             Some(to) => Some(Action::CallRedirect { call, to }),
             None => is_held.then_some(Action::CallDistribute { call }),
@@ -144,7 +146,8 @@ impl Services {
     fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
         let open = self.session.calls().into_iter().find_map(|call| {
             let dialog = self.routing.dialogs.get(&call.id)?;
-            (dialog.id == id && queue_entry_key(&call).as_ref() == Some(&dialog.queue_entry)).then(|| (call.id, dialog.clone()))
+            (dialog.id == id && queue_entry_key(&call).as_ref() == Some(&dialog.queue_entry))
+                .then(|| (call.id, dialog.clone()))
         });
         open.ok_or_else(|| {
             Failure::operation(

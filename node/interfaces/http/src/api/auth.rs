@@ -66,9 +66,9 @@ pub async fn authorize(
     // Every response is masked here, including errors, which may echo the request.
     let mask = match requested_privacy(request.uri()) {
         PrivacyLevel::Full => principal.mask.clone(),
-        level => {
-            Mask::for_role(&context.state.read(), principal.role).at_most(level).hiding_content(principal.mask.redacts_content())
-        }
+        level => Mask::for_role(&context.state.read(), principal.role)
+            .at_most(level)
+            .hiding_content(principal.mask.redacts_content()),
     };
     let (audited, handler) = match permit(&context, &principal, &mut request).await {
         Ok(audited) => (audited, Ok(next)),
@@ -93,10 +93,16 @@ fn requested_privacy(uri: &Uri) -> PrivacyLevel {
 }
 
 /// Checks that the principal may perform the requested operation.
-async fn permit(context: &NodeContext, principal: &Principal, request: &mut Request) -> Result<AuditedAction, ApiError> {
+async fn permit(
+    context: &NodeContext,
+    principal: &Principal,
+    request: &mut Request,
+) -> Result<AuditedAction, ApiError> {
     let path_params = request.extract_parts::<RawPathParams>().await;
-    let path_params = path_params.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
-    let path_params: Vec<(String, String)> = path_params.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let path_params =
+        path_params.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
+    let path_params: Vec<(String, String)> =
+        path_params.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let path = request.extensions().get::<MatchedPath>();
     let path = path.map_or(request.uri().path(), MatchedPath::as_str);
     let action = context.permit(principal, (request.method().as_str(), path), &path_params)?;

@@ -57,7 +57,8 @@ pub fn streamed(
     mut chunks: mpsc::Receiver<io::Result<Bytes>>,
     producer: impl Future<Output = Result<(), JoinError>> + Send + 'static,
 ) -> Body {
-    let failure = stream::once(producer).filter_map(|result| async move { result.err().map(|error| Err(error.into())) });
+    let failure =
+        stream::once(producer).filter_map(|result| async move { result.err().map(|error| Err(error.into())) });
     Body::from_stream(stream::poll_fn(move |cx| chunks.poll_recv(cx)).chain(failure))
 }
 

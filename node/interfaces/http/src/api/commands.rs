@@ -14,8 +14,8 @@ use strowger_service::idempotency;
 use strowger_service::named::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 
-use super::acd::supervisor_dashboard::permit_callback;
 use super::acd::membership;
+use super::acd::supervisor_dashboard::permit_callback;
 use super::call::dial;
 use super::call::transfer::{normalise_transfer, permit_consult_action};
 use super::cluster::nodes::remove;
@@ -206,7 +206,9 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
             open,
             until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
         },
-        api::Action::CallbackCancel { callback } => Action::CancelCallback { callback: parse_id("callback", &callback)? },
+        api::Action::CallbackCancel { callback } => {
+            Action::CancelCallback { callback: parse_id("callback", &callback)? }
+        }
         api::Action::CallbackSchedule { caller } => Action::CallBack { caller: parse_id("caller", &caller)? },
         api::Action::TrunkEnable { trunk, on } => Action::EnableTrunk { trunk: TrunkName::from(trunk), on },
         api::Action::ExtensionForward { extension, replace, always, busy, no_answer, unreachable, no_answer_s } => {

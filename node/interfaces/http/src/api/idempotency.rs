@@ -87,7 +87,8 @@ fn idempotency_key(
         return Ok(None);
     };
     let operation = permissions::for_request(request.method().as_str(), path.as_str()).next();
-    let Some(operation) = operation.filter(|operation| operation.takes_idempotency_key() && context.has_level(3)) else {
+    let Some(operation) = operation.filter(|operation| operation.takes_idempotency_key() && context.has_level(3))
+    else {
         return Ok(None);
     };
     // Some clients send it as a structured field, in quotes.

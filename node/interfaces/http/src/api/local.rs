@@ -21,10 +21,14 @@ pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api:
 
 /// `POST /v1/loans`.
 pub fn start_temporary_assignment(context: Arc<NodeContext>, assignment: api::NewTemporaryAssignment) -> Pending<()> {
-    Box::pin(async move { temporary_assignments::start_temporary_assignment(Reader::new(context)?, Body(assignment)).await.map(drop) })
+    Box::pin(async move {
+        temporary_assignments::start_temporary_assignment(Reader::new(context)?, Body(assignment)).await.map(drop)
+    })
 }
 
 /// `DELETE /v1/loans/{queue}/{agent}`.
 pub fn end_temporary_assignment(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
-    Box::pin(async move { temporary_assignments::end_temporary_assignment(Reader::new(context)?, Path(queue_and_agent)).await.map(drop) })
+    Box::pin(async move {
+        temporary_assignments::end_temporary_assignment(Reader::new(context)?, Path(queue_and_agent)).await.map(drop)
+    })
 }

@@ -91,9 +91,7 @@ pub async fn serve(
     context.spawn("quorum", quorum::watch);
     context.spawn("token-file", security::tokens::sync_admin_token_file);
     if let Some(certificate) = context.certificates.https.clone() {
-        context.spawn("https-certificate", move |context| {
-            Arc::clone(&certificate).run_renewal(context.alarms.clone())
-        });
+        context.spawn("https-certificate", move |context| Arc::clone(&certificate).run_renewal(context.alarms.clone()));
     }
     context.spawn("crash-alarms", |context| strowger_platform::alarms::report_crashes(context.alarms.clone()));
     context.spawn("conditions", |context| {

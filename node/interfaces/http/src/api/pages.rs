@@ -182,7 +182,8 @@ pub(super) fn asset_response(context: &NodeContext, request_headers: &HeaderMap,
     let Some(file) = files.find(|file| file.name == name) else {
         return ApiError::not_found(format!("file {name}")).into_response();
     };
-    let policy = content_security_policy(&node_addresses(context), request_port(request_headers), &context.websocket_urls());
+    let policy =
+        content_security_policy(&node_addresses(context), request_port(request_headers), &context.websocket_urls());
     let opener = HeaderName::from_static("cross-origin-opener-policy");
     let headers = [
         (header::CONTENT_TYPE, file.content_type()),
@@ -250,7 +251,8 @@ pub async fn cors(request: Request, next: Next) -> Response {
     if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
         return next.run(request).await;
     }
-    let is_preflight = request.method() == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    let is_preflight =
+        request.method() == Method::OPTIONS && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     let mut response = match is_preflight {
         true => StatusCode::NO_CONTENT.into_response(),
         false => next.run(request).await,

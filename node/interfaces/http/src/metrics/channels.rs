@@ -42,7 +42,12 @@ pub fn append(out: &mut String, state: &State, now: TimeMs) {
         write_header(out, name, if name.ends_with("_total") { "counter" } else { "gauge" }, help);
         for (stats, value) in queues.iter().filter_map(|stats| Some((stats, value(stats)?))) {
             let (channel, queue) = stats.name.split_once(':').unwrap_or_default();
-            write_sample(out, name, &[("tenant", stats.tenant.as_str()), ("queue", queue), ("channel", channel)], value);
+            write_sample(
+                out,
+                name,
+                &[("tenant", stats.tenant.as_str()), ("queue", queue), ("channel", channel)],
+                value,
+            );
         }
     }
     for (name, help, value) in ACCOUNTS {

@@ -2,7 +2,7 @@
 
 use strowger_api::ReportingCopy;
 
-use super::{write_header, hundredths, write_sample, seconds};
+use super::{hundredths, seconds, write_header, write_sample};
 
 /// Appends the metrics of this node's reporting databases.
 pub fn append(out: &mut String, copies: &[ReportingCopy]) {

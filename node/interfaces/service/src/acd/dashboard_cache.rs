@@ -45,6 +45,11 @@ pub struct DashboardCacheKey {
 
 impl DashboardCacheKey {
     pub fn for_principal(principal: &Principal, queue: Option<String>) -> Self {
-        Self { scope: principal.scope.clone(), role: principal.role, redacts_names: principal.mask.redacts_names(), queue }
+        Self {
+            scope: principal.scope.clone(),
+            role: principal.role,
+            redacts_names: principal.mask.redacts_names(),
+            queue,
+        }
     }
 }

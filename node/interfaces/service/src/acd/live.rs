@@ -159,7 +159,8 @@ impl<K: Clone + Ord> LiveTable<K> {
         };
         let permille = refreshed.elapsed().as_micros() / limits::LIVE_SWEEP.as_millis();
         let share = table.len().saturating_mul(usize::try_from(permille).unwrap_or(usize::MAX)) / 1_000;
-        let count = if table.len() <= limits::LIVE_FULL_SWEEP_ROWS { table.len() } else { (share + 1).min(table.len()) };
+        let count =
+            if table.len() <= limits::LIVE_FULL_SWEEP_ROWS { table.len() } else { (share + 1).min(table.len()) };
         let from = self.swept_to.take().map_or(Bound::Unbounded, Bound::Excluded);
         for (key, row) in table.range((from, Bound::Unbounded)).chain(table).take(count) {
             keys.extend(may_drift(row).then(|| key.clone()));

@@ -69,8 +69,9 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
     // An agent who has just moved may still be on a call of the previous client.
     let is_finishing = |row: &AgentRow| {
         let call = state.current_call_of(row).map(|call| call.id).or(row.desktop.last.as_ref().map(|last| last.call));
-        call.is_some_and(|call| !state.ownership_history(&access.tenant).has_same_custody(NameKind::Agent, id.as_str(), call.0))
-            && current_client(state, row).is_some_and(|client| client != *employer)
+        call.is_some_and(|call| {
+            !state.ownership_history(&access.tenant).has_same_custody(NameKind::Agent, id.as_str(), call.0)
+        }) && current_client(state, row).is_some_and(|client| client != *employer)
     };
     row.is_some_and(is_finishing)
         || site.clients.iter().any(|(name, spec)| name != employer && spec.queues.iter().any(serves))

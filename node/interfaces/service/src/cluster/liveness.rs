@@ -27,7 +27,8 @@ impl SignallingLiveness {
     pub fn describe_stall(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
-        (age >= STALL_THRESHOLD).then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
+        (age >= STALL_THRESHOLD)
+            .then(|| format!("signalling and call processing have been stalled for {} s", age.as_secs()))
     }
 }
 

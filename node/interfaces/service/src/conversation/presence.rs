@@ -165,7 +165,8 @@ pub async fn run(context: Arc<NodeContext>) {
         }
         let heartbeats = std::mem::take(&mut *presence.unsent_heartbeats.lock());
         let pages = std::mem::take(&mut *presence.unsent_pages.lock());
-        let mut hints: Vec<Hint> = heartbeats.into_iter().map(|(participant, ttl)| Hint::Heartbeat(participant, ttl)).collect();
+        let mut hints: Vec<Hint> =
+            heartbeats.into_iter().map(|(participant, ttl)| Hint::Heartbeat(participant, ttl)).collect();
         hints.extend(pages.into_iter().map(|(id, page)| Hint::Page(id, page)));
         publish(&context, hints);
     }

@@ -69,7 +69,8 @@ impl CustomerFilter {
     fn matches(&self, customer: &Customer) -> bool {
         let (profile, segments) = (&customer.profile, &customer.derived.segments);
         // Chinese names have no word boundaries.
-        let has_name = |text: &str| name_matches(&profile.name, text) || !text.is_ascii() && profile.name.contains(text);
+        let has_name =
+            |text: &str| name_matches(&profile.name, text) || !text.is_ascii() && profile.name.contains(text);
         self.after.as_ref().is_none_or(|id| profile.id.as_str() > id.as_str())
             && self.numbers.iter().all(|number| profile.numbers.contains(number))
             && self.segment.as_ref().is_none_or(|segment| segments.contains(segment))

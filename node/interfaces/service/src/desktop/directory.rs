@@ -128,7 +128,12 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
 }
 
 /// A queue is reached through its shortest number, so that the number's business hours apply.
-fn queue_entry(state: &State, site: &Site, name: &QueueName, ready: &BTreeMap<&QueueName, u64>) -> Option<DeskDestination> {
+fn queue_entry(
+    state: &State,
+    site: &Site,
+    name: &QueueName,
+    ready: &BTreeMap<&QueueName, u64>,
+) -> Option<DeskDestination> {
     let target = Target::Queue(name.clone());
     let numbers = site.numbers.iter().filter(|(_, spec)| spec.target == target);
     let (to, presence) = match numbers.min_by_key(|(number, _)| number.len()) {

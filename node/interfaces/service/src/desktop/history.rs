@@ -1,7 +1,7 @@
 //! An agent's own call history, read from the CDRs, so that retention and erasure apply to it.
 
 use strowger_analytics::search::{Field, Query, SearchIndex};
-use strowger_api::{DeskHistory, DeskHistoricalCall};
+use strowger_api::{DeskHistoricalCall, DeskHistory};
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{LegRole, LegRow};
 use strowger_model::crm::customer::read_customer;
@@ -51,7 +51,12 @@ impl Viewer<'_> {
         (users.count() == 1).then_some(extension)
     }
 
-    fn historical_call(&self, rows: &dyn RowsRead, cdr: &CdrRow, extension: Option<&Extension>) -> Option<DeskHistoricalCall> {
+    fn historical_call(
+        &self,
+        rows: &dyn RowsRead,
+        cdr: &CdrRow,
+        extension: Option<&Extension>,
+    ) -> Option<DeskHistoricalCall> {
         // A queue offer that the agent missed went on to a colleague, and is not listed.
         let is_own = |leg: &&LegRow| match &leg.role {
             LegRole::Agent(agent) => agent == self.agent && leg.answered_at.is_some(),
@@ -70,7 +75,8 @@ impl Viewer<'_> {
         let caller = Some(&cdr.from).filter(|_| !cdr.is_withheld);
         let is_internal_caller = self.site.extensions.contains_key(&Extension::from(cdr.from.as_str()));
         // The receiver of an outbound call talks to the callee, not to the colleague who dialled.
-        let is_outbound = cdr.task.is_some() || cdr.counted.iter().any(|counted| matches!(counted.event, StatsEvent::Outbound { .. }));
+        let is_outbound = cdr.task.is_some()
+            || cdr.counted.iter().any(|counted| matches!(counted.event, StatsEvent::Outbound { .. }));
         let remote = if is_outbound { Some(&cdr.to) } else { caller };
         let (kind, number, talk_ms) = match connected {
             _ if cdr.callback.is_some() => ("out", caller, cdr.talk_ms),

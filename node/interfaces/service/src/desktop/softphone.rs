@@ -10,8 +10,8 @@ use axum::http::{HeaderMap, header};
 use strowger_api as api;
 use strowger_model::security::access::Author;
 use strowger_model::site::{Site, TurnSpec};
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::MaskExempt;
+use strowger_platform::operator_error::code;
 use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LIFETIME_MS, SoftphoneLogin};
 
@@ -129,7 +129,8 @@ pub async fn issue_credentials(
     headers: HeaderMap,
 ) -> Result<(axum::Extension<MaskExempt>, Json<api::DeskPhone>), ApiError> {
     let (context, principal) = (&reader.context, &*reader);
-    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) = (principal.author, &principal.scope)
+    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) =
+        (principal.author, &principal.scope)
     else {
         let next = "log in as an agent or portal user";
         return Err(ApiError::bad_request("the softphone requires the role agent or user", next));

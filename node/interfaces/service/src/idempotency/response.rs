@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use strowger_model::command::{Reply, TaskReply};
 use strowger_model::operations::idempotency::IdempotencyRow;
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::MaskExempt;
+use strowger_platform::operator_error::code;
 
 use crate::error::ApiError;
 

@@ -117,8 +117,10 @@ pub async fn read_jobs<T: Default + Send + 'static>(
     let (Ok(site), owned_context) = (context.site(), Arc::clone(context)) else {
         return Ok(T::default());
     };
-    crate::crm::customers::read_blocking(context, move |rows| read(Inventory { context: &owned_context, site: &site, rows }))
-        .await
+    crate::crm::customers::read_blocking(context, move |rows| {
+        read(Inventory { context: &owned_context, site: &site, rows })
+    })
+    .await
 }
 
 impl<'a> Inventory<'a> {
@@ -192,24 +194,25 @@ impl<'a> Inventory<'a> {
         let matching = state.dead_letters.values().filter(|row| {
             row.is_resending == is_open && row.delivery.receiver() == (queue.kind.as_str(), queue.target.as_str())
         });
-        matching.map(|row| {
-            let (job, event) = match &row.delivery {
-                Delivery::Event { position, event, .. } => (Job::for_event(*position, event), Some(event)),
-                Delivery::Call { call, .. } => (Job::new(call, call), None),
-            };
-            JobEntry {
-                status: JobStatus::new(
-                    job.clone(),
-                    if is_open { JobState::Pending } else { JobState::Failed },
-                    &row.reason,
-                ),
-                dead_letter: Some(row.id),
-                is_legacy: true,
-                can_retry: state.can_resend(row),
-                ..JobEntry::pending(queue, job, row.at).with_event(event)
-            }
-        })
-        .collect()
+        matching
+            .map(|row| {
+                let (job, event) = match &row.delivery {
+                    Delivery::Event { position, event, .. } => (Job::for_event(*position, event), Some(event)),
+                    Delivery::Call { call, .. } => (Job::new(call, call), None),
+                };
+                JobEntry {
+                    status: JobStatus::new(
+                        job.clone(),
+                        if is_open { JobState::Pending } else { JobState::Failed },
+                        &row.reason,
+                    ),
+                    dead_letter: Some(row.id),
+                    is_legacy: true,
+                    can_retry: state.can_resend(row),
+                    ..JobEntry::pending(queue, job, row.at).with_event(event)
+                }
+            })
+            .collect()
     }
 
     fn cursor(self, job: ClusterJob) -> Option<(u64, u32)> {

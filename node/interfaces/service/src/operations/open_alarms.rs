@@ -134,7 +134,8 @@ impl NodeContext {
                 let covers = |row: &&AcknowledgementRow| {
                     self.started_at(finding, now) <= row.at && row.faults.contains(&fingerprint(finding))
                 };
-                finding.acknowledged_by = state.acknowledgements.get(&finding.code).filter(covers).map(|row| row.by.clone());
+                finding.acknowledged_by =
+                    state.acknowledgements.get(&finding.code).filter(covers).map(|row| row.by.clone());
             }
         }
         if !scope.is_unrestricted() {

@@ -114,7 +114,13 @@ impl<'s> CampaignScan<'s> {
     }
 
     /// Adds a matching customer to the batch. Returns true if a task would be created.
-    fn collect(&self, rows: &dyn RowsRead, customer: Customer, batch: &mut CandidateBatch, limits: &ScanLimits) -> bool {
+    fn collect(
+        &self,
+        rows: &dyn RowsRead,
+        customer: Customer,
+        batch: &mut CandidateBatch,
+        limits: &ScanLimits,
+    ) -> bool {
         let Some(candidate) = self.evaluate(rows, customer, limits.is_preview) else {
             return false;
         };

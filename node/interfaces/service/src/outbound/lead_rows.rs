@@ -218,7 +218,8 @@ impl LeadParser<'_> {
             None => customers_at(self.rows, &self.site.tenant, data.values.get(EMAIL)?),
         };
         found.retain(|customer| {
-            customer.is_visible_to(self.client()) && (customer.profile.client.is_some() || !self.reader.scope.is_client_scope())
+            customer.is_visible_to(self.client())
+                && (customer.profile.client.is_some() || !self.reader.scope.is_client_scope())
         });
         let is_only = found.len() == 1;
         let mut ids = found.into_iter().map(|customer| customer.profile.id);
@@ -246,7 +247,9 @@ fn lead_action(input: &api::LeadRequest) -> Result<LeadAction, String> {
         Some(LeadTreatment::Dial) if input.treatment.is_none() => {
             let mut cells = input.columns.iter();
             match cells.find_map(|(heading, text)| DncColumn::from_heading(heading).review_reason(heading, text)) {
-                Some(warning) => Err(format!("{warning}; omit the column, or set `treatment` to dial, finished or dnc")),
+                Some(warning) => {
+                    Err(format!("{warning}; omit the column, or set `treatment` to dial, finished or dnc"))
+                }
                 None => Ok(LeadAction::Dial),
             }
         }

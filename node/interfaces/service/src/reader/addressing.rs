@@ -5,9 +5,9 @@ use strowger_model::conversation::{
     ConversationAction, ConversationRow, MailEnvelope, Medium, MessageId, participants, read,
 };
 use strowger_model::limits::MAIL_RECIPIENTS;
-use strowger_platform::operator_error::code;
 use strowger_platform::mail_server::is_address;
 use strowger_platform::masking::HIDDEN;
+use strowger_platform::operator_error::code;
 
 use super::Reader;
 use super::rules::mask_addresses;

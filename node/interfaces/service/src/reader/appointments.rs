@@ -158,7 +158,10 @@ impl Reader {
                 break;
             }
             if let Some(case) = self.row::<Case>(id) {
-                let selected = case.appointments.iter().filter(|appointment| appointment.start == start && is_selected(appointment));
+                let selected = case
+                    .appointments
+                    .iter()
+                    .filter(|appointment| appointment.start == start && is_selected(appointment));
                 page.appointments.extend(selected.map(|appointment| view::crm::cases::appointment(&case, appointment)));
             }
             last = (start, id);

@@ -12,8 +12,8 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::{AgentId, InteractionId};
 use strowger_model::time::TimeMs;
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::HIDDEN;
+use strowger_platform::operator_error::code;
 use tokio::time::{Instant, timeout_at};
 
 use super::Reader;
@@ -40,7 +40,9 @@ impl Reader {
         conversation.presence = self.chat_presence(row);
         conversation.agent_name = self.colleague_name(conversation.agent.as_deref());
         conversation.owner_name = self.colleague_name(conversation.owner.as_deref());
-        for (text, is_hidden) in [(&mut conversation.name, !self.can_view_names()), (&mut conversation.subject, self.mask.redacts_content())] {
+        for (text, is_hidden) in
+            [(&mut conversation.name, !self.can_view_names()), (&mut conversation.subject, self.mask.redacts_content())]
+        {
             if is_hidden && !text.is_empty() {
                 HIDDEN.clone_into(text);
             }
@@ -262,10 +264,9 @@ impl Reader {
         // The state in memory is ahead of the stored messages, which the desktop fetches next.
         conversation::wait_readable(&self.context, index).await;
         rows.retain(|row| self.scope.can_view_conversation(row));
-        let accounts = site
-            .accounts
-            .iter()
-            .filter(|(_, account)| agent.queues(Some(spec)).any(|queue| account.queues().any(|account_queue| account_queue == queue)));
+        let accounts = site.accounts.iter().filter(|(_, account)| {
+            agent.queues(Some(spec)).any(|queue| account.queues().any(|account_queue| account_queue == queue))
+        });
         let revisions: Vec<_> = rows.iter().map(|row| (row.id.0, row.revision, self.chat_presence(row))).collect();
         let version = blake3::hash(&strowger_model::encoding::encode(&(revisions, agent.inbox.away)));
         let (rows, owned): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.assignee() == Some(id));

@@ -7,7 +7,7 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::interaction::OnSiteVisit;
 use strowger_model::crm::merge::{canonical_id, merged_into};
 use strowger_model::crm::record::{read_record, records_of, records_of_kind};
-use strowger_model::crm::{Case, Customer, Interaction, HistoricalContact, keys};
+use strowger_model::crm::{Case, Customer, HistoricalContact, Interaction, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, CustomerId, KindName, RecordId};
 use strowger_model::ports::Table;

@@ -46,7 +46,11 @@ impl Reader {
                     live.replace(dashboard, frame.at)?;
                 }
                 let dashboard = self.live_dashboard(&live, query.queue.clone()).await?;
-                let head = api::LiveChanges { dashboard: Some(dashboard), ranks: live.ranks.clone(), ..self.live_head(&frame) };
+                let head = api::LiveChanges {
+                    dashboard: Some(dashboard),
+                    ranks: live.ranks.clone(),
+                    ..self.live_head(&frame)
+                };
                 live.queues.respond(since, "queues", head)
             }
             api::LiveList::Agents => {
@@ -81,7 +85,8 @@ impl Reader {
         let position = {
             let state = self.state();
             let changed = changed_agents(&state, live);
-            let may_drift = |row: &AgentRow| row.reported_state == AgentState::NoPhone || state.current_call_of(row).is_some();
+            let may_drift =
+                |row: &AgentRow| row.reported_state == AgentState::NoPhone || state.current_call_of(row).is_some();
             for key in live.stale_keys(&state, &state.agents, changed, may_drift) {
                 let row = state.agents.get(&key);
                 let agent = row.and_then(|row| self.visible_agent(&state, row));

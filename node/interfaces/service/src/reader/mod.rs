@@ -27,8 +27,8 @@ mod rules;
 mod search;
 mod security;
 mod statistics;
-mod writable_call;
 mod voicemail;
+mod writable_call;
 
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};

@@ -26,7 +26,8 @@ impl Reader {
         let mut specs: Vec<_> = site.records.campaigns.iter().collect();
         specs.retain(|(name, _)| only.is_none_or(|only| only == *name) && self.scope.can_view_campaign(&site, name));
         specs.sort_by_key(|(_, spec)| spec.position);
-        let mut list: Vec<_> = specs.into_iter().map(|campaign| tasks::campaign(&self.state(), &site, campaign)).collect();
+        let mut list: Vec<_> =
+            specs.into_iter().map(|campaign| tasks::campaign(&self.state(), &site, campaign)).collect();
         read_blocking(&self.context, move |rows| {
             for campaign in &mut list {
                 tasks::exclude_future_tasks(rows, (&site.tenant, now), campaign);

@@ -16,7 +16,9 @@ impl Reader {
         let clients = match owner {
             CaseOwner::Queue(queue) => Vec::from_iter(site.client_of_queue(queue)),
             CaseOwner::Agent(id) => served_clients(&site, site.agents.get(id)),
-            CaseOwner::Team(team) => served_clients(&site, site.agents.values().filter(|agent| agent.team.as_ref() == Some(team))),
+            CaseOwner::Team(team) => {
+                served_clients(&site, site.agents.values().filter(|agent| agent.team.as_ref() == Some(team)))
+            }
         };
         self.permit_recipient(&clients, &owner.to_string())
     }

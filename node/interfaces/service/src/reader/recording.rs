@@ -75,8 +75,10 @@ impl Reader {
 
     /// The audio of a visible recording or voicemail.
     pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, ApiError> {
-        let mut audio =
-            Wav::find(self.catalog(id)?, id).await.map_err(|error| archive_error(id, &error))?.ok_or_else(|| audio_missing(id))?;
+        let mut audio = Wav::find(self.catalog(id)?, id)
+            .await
+            .map_err(|error| archive_error(id, &error))?
+            .ok_or_else(|| audio_missing(id))?;
         if check_damage {
             audio.layout.mark_damage(&self.context.cluster, id).await;
         }

@@ -72,8 +72,10 @@ impl Reader {
     }
 
     fn live_floor(&self, state: &State, at: TimeMs) -> FloorRows {
-        let calls =
-            state.calls.values().filter(|call| call.started_at <= at && !call.is_cdr_written && call.training.is_none());
+        let calls = state
+            .calls
+            .values()
+            .filter(|call| call.started_at <= at && !call.is_cdr_written && call.training.is_none());
         let calls = calls.map(|call| CdrRow::from_call(CdrId(0), call, OPEN, (Disposition::Answered, Cause::NORMAL)));
         let chats = state.conversations.values().filter(|row| row.medium() == Medium::Chat && row.started_at <= at);
         let agents = state.agents.values().filter(|row| row.since <= at && row.reported_state != AgentState::SignedOut);

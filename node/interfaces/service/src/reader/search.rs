@@ -262,7 +262,13 @@ impl Search<'_> {
         attribution: Attribution<'_>,
         customer: Option<&CustomerId>,
     ) -> Option<SearchHit> {
-        self.filtered_hit(kind, id, &Vec::from_iter(attribution.queues()), &Vec::from_iter(attribution.agents()), customer)
+        self.filtered_hit(
+            kind,
+            id,
+            &Vec::from_iter(attribution.queues()),
+            &Vec::from_iter(attribution.agents()),
+            customer,
+        )
     }
 
     /// Masks texts as JSON, exactly as in a response.
@@ -354,8 +360,12 @@ impl Search<'_> {
 
     fn conversation(&self, row: &ConversationRow) -> Option<SearchHit> {
         let (reader, party) = (self.reader, &row.party);
-        let mut hit =
-            self.attributed_hit(SearchKind::Conversation, row.id.to_string(), row.attribution(), row.customer.as_ref())?;
+        let mut hit = self.attributed_hit(
+            SearchKind::Conversation,
+            row.id.to_string(),
+            row.attribution(),
+            row.customer.as_ref(),
+        )?;
         hit.channel = Some(row.medium().as_str().to_owned());
         hit.agent_name = reader.colleague_name(hit.agent.as_deref());
         hit.subject = Some(row.subject.clone());

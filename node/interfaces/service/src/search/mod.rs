@@ -53,7 +53,9 @@ pub(crate) fn candidates<'a>(
     let pages = std::iter::from_fn(move || -> Option<Box<dyn Iterator<Item = u64> + 'a>> {
         let remaining = Some(std::mem::take(&mut range)).filter(|remaining| !remaining.is_empty())?;
         let Some(page) = index.ids(collection, &query, remaining.clone(), true, PAGE) else {
-            return Some(Box::new(stored_ids(rows, collection, remaining.end).take_while(move |id| *id >= remaining.start)));
+            return Some(Box::new(
+                stored_ids(rows, collection, remaining.end).take_while(move |id| *id >= remaining.start),
+            ));
         };
         if let Some(last) = page.get(PAGE - 1) {
             range = remaining.start..*last;

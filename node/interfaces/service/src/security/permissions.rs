@@ -155,7 +155,9 @@ mod tests {
 
     #[test]
     fn auditor_can_change_only_own_login() {
-        for operation in all().filter(|operation| operation.method != "GET" && operation.grant(Role::Auditor) != Grant::No) {
+        for operation in
+            all().filter(|operation| operation.method != "GET" && operation.grant(Role::Auditor) != Grant::No)
+        {
             let harmless = ["/v1/session/", "/v1/logout", "/v1/query"];
             assert!(harmless.iter().any(|path| operation.path.starts_with(path)), "{operation:?}");
         }

@@ -16,8 +16,8 @@ use strowger_model::command::{AuthoredCommand, Command};
 use strowger_model::ids::{AgentId, CallId, TokenId};
 use strowger_model::limits::TOKENS;
 use strowger_model::security::access::{ADMIN, Author, Role, TEAM_LEAD, TokenRow};
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
+use strowger_platform::operator_error::code;
 use strowger_platform::secrets::verify_secret;
 use strowger_state::State;
 use strowger_supervisor::task;
@@ -188,7 +188,9 @@ impl NodeContext {
             && let Ok(id) = id.parse::<TokenId>()
         {
             let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
-            return row.filter(|row| verify_secret(secret, &row.spec.hash)).map(|row| principal_from_token(&state, row));
+            return row
+                .filter(|row| verify_secret(secret, &row.spec.hash))
+                .map(|row| principal_from_token(&state, row));
         }
         let renewals = state.meta.admin_renewals;
         drop(state);
@@ -239,8 +241,8 @@ impl NodeContext {
         let mut operations = permissions::for_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
-        let is_granted =
-            principal.role == Role::Admin || path == ops::call_answer::OPERATION.path && self.may_auto_answer(principal);
+        let is_granted = principal.role == Role::Admin
+            || path == ops::call_answer::OPERATION.path && self.may_auto_answer(principal);
         if !is_granted && !all.any(|operation| operation.permits(principal.role, &principal.scope)) {
             let name = first.map_or(path, |operation| operation.name);
             return Err(self.forbid(principal, &format!("may not use `{name}`")));
@@ -282,8 +284,8 @@ impl NodeContext {
         // Signing in does not modify the extension, so it need not be in scope. Clients are the exception: the response
         // may name the agent there, who may work for another client.
         let is_sign_in = text("agent").is_some() && !principal.scope.is_client_scope();
-        let dials_from_hot_desk =
-            kind == "call_dial" && text("extension").is_some_and(|extension| self.is_own_hot_desk(&principal, extension));
+        let dials_from_hot_desk = kind == "call_dial"
+            && text("extension").is_some_and(|extension| self.is_own_hot_desk(&principal, extension));
         let is_exempt = |name: &str| name == "extension" && (is_sign_in || dials_from_hot_desk);
         if let (AccessScope::Agent(agent, _), Some(extension)) = (&principal.scope, text("extension"))
             && text("agent").is_some()

@@ -148,8 +148,12 @@ impl Export {
             let exit = format!("{EXIT_POSITION}|{ENTRY_POSITION}|{}", at.since(entered.at) / 1_000);
             let event = match counted.event {
                 StatsEvent::Answered { wait_ms, .. } => {
-                    let call_events =
-                        connect_and_end_events(cdr, counted, entered.at..entered.at.plus(wait_ms).min(at), &self.principal.mask);
+                    let call_events = connect_and_end_events(
+                        cdr,
+                        counted,
+                        entered.at..entered.at.plus(wait_ms).min(at),
+                        &self.principal.mask,
+                    );
                     lines.extend(call_events.map(|(at, event)| self.line(at, &id, queue, agent, event)));
                     None
                 }
@@ -284,7 +288,11 @@ impl Member {
                 lines.push((queue.clone(), "NONE", "UNPAUSE|".to_owned()));
             }
             if was_member != is_member {
-                lines.push((queue.clone(), "MANAGER", if is_member { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned()));
+                lines.push((
+                    queue.clone(),
+                    "MANAGER",
+                    if is_member { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned(),
+                ));
             }
             if let Some(reason) = new.filter(|_| old != new) {
                 lines.push((queue.clone(), "NONE", format!("PAUSE|{reason}")));
@@ -304,7 +312,11 @@ impl Member {
     }
 
     fn queues(&self, permanent: &BTreeSet<QueueName>) -> BTreeSet<QueueName> {
-        permanent.union(&self.temporary_assignments).filter(|queue| self.is_signed_in && !self.left.contains(*queue)).cloned().collect()
+        permanent
+            .union(&self.temporary_assignments)
+            .filter(|queue| self.is_signed_in && !self.left.contains(*queue))
+            .cloned()
+            .collect()
     }
 }
 
@@ -342,7 +354,12 @@ fn offer_leg<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Opt
 }
 
 /// CONNECT, and the event that ends the conversation.
-fn connect_and_end_events(cdr: &CdrRow, answer: &CountedEvent, wait: Range<TimeMs>, mask: &Mask) -> [(TimeMs, String); 2] {
+fn connect_and_end_events(
+    cdr: &CdrRow,
+    answer: &CountedEvent,
+    wait: Range<TimeMs>,
+    mask: &Mask,
+) -> [(TimeMs, String); 2] {
     let (answered_at, wait_s) = (wait.end, wait.end.since(wait.start) / 1_000);
     let leg = offer_leg(cdr, answer.agent.as_ref(), answered_at);
     let id = leg.map(|leg| unique_id(leg.started_at, leg.id)).unwrap_or_default();
@@ -376,7 +393,10 @@ fn connect_and_end_events(cdr: &CdrRow, answer: &CountedEvent, wait: Range<TimeM
 /// When the end of a conversation was committed; a leg's own end is backdated to its BYE. Talk time is counted at a
 /// transfer or at the end of the call, which a survey postpones.
 fn completion_committed_at(cdr: &CdrRow, answer: &CountedEvent, left_at: TimeMs) -> TimeMs {
-    let counted = cdr.counted.iter().filter(|event| matches!(event.event, StatsEvent::TalkTime { .. }) && event.agent == answer.agent);
+    let counted = cdr
+        .counted
+        .iter()
+        .filter(|event| matches!(event.event, StatsEvent::TalkTime { .. }) && event.agent == answer.agent);
     let menus = cdr.menus.iter().map(|menu| menu.from);
     counted
         .map(|event| event.at)
@@ -397,7 +417,8 @@ fn with_positions(mut entries: Vec<QueueEntry>) -> Vec<Line> {
         let exit = (ahead.iter().filter(|left_at| **left_at > queue_entry.wait.end).count() + 1).to_string();
         ahead.push(queue_entry.wait.end);
         lines.extend(
-            queue_entry.lines
+            queue_entry
+                .lines
                 .into_iter()
                 .map(|(at, line)| (at, line.replace(ENTRY_POSITION, &entry).replace(EXIT_POSITION, &exit))),
         );

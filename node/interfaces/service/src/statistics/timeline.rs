@@ -36,8 +36,10 @@ pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
     let placed = cdr.counted.iter().find(|event| matches!(event.event, StatsEvent::Outbound { .. }));
     let dialler = cdr.task.as_ref().filter(|task| task.has_agent()).map(|task| &task.agent);
     let legs = cdr.legs.iter().filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
-    let segments = cdr.segments.iter().filter(|segment| (segment.from..segment.to.unwrap_or(cdr.ended_at)).contains(&at));
-    let roles = legs.map(|leg| &leg.role).chain(segments.flat_map(|segment| segment.with.iter().chain([&segment.party])));
+    let segments =
+        cdr.segments.iter().filter(|segment| (segment.from..segment.to.unwrap_or(cdr.ended_at)).contains(&at));
+    let roles =
+        legs.map(|leg| &leg.role).chain(segments.flat_map(|segment| segment.with.iter().chain([&segment.party])));
     let agents = roles.filter_map(|role| match role {
         LegRole::Agent(agent) => Some(agent),
         LegRole::Caller => placed.and_then(|event| event.agent.as_ref()).or(dialler),

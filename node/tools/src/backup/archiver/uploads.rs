@@ -21,8 +21,8 @@ use strowger_model::ports::Table;
 use strowger_model::recording::archive::{ArchiveObject, ArchivedGap};
 use strowger_model::recording::{AudioReplica, RecordingRow};
 use strowger_model::time::TimeMs;
-use strowger_platform::operator_error::code;
 use strowger_platform::object_store::{Archive, classify};
+use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
@@ -204,7 +204,11 @@ impl Uploads {
             return Step::Upload(Box::new(row));
         }
         let is_empty = self.context.state.read().replica_nodes(&row).is_empty() && !self.has_copy(&row);
-        if is_empty && self.context.now().since(end) >= limits::RECORDING_REPLICATION_GRACE_MS { Step::Done } else { Step::Wait }
+        if is_empty && self.context.now().since(end) >= limits::RECORDING_REPLICATION_GRACE_MS {
+            Step::Done
+        } else {
+            Step::Wait
+        }
     }
 
     /// `None` while a node that failed during the call is down: it may have audio that no other has.

@@ -153,7 +153,8 @@ impl Uploader<'_> {
 
     /// True if the nodes hold audio for the recording, or may still report some.
     fn has_audio(&self, row: &RecordingRow) -> bool {
-        let is_recent = row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_REPLICATION_GRACE_MS);
+        let is_recent =
+            row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_REPLICATION_GRACE_MS);
         row.archived().is_none() && (is_recent || row.samples > 0 && !row.replicas.is_empty())
     }
 

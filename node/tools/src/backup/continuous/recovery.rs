@@ -27,8 +27,8 @@ use super::repository::is_damage;
 use crate::backup::export::{self, ExportedState};
 use crate::backup::later::LaterState;
 use crate::backup::limits;
-use crate::backup::voicemail::SampleCounts;
 use crate::backup::restore::failed;
+use crate::backup::voicemail::SampleCounts;
 
 /// Replays a timeline.
 pub(crate) struct Recovery<'a> {

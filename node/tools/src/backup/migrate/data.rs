@@ -47,8 +47,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     };
     let mut as_of = TimeMs::default();
     let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
-    offline::bootstrap_from(to, &source, |_, _, value| Some(value), check)
-        .map_err(|error| unreadable(from, &error))?;
+    offline::bootstrap_from(to, &source, |_, _, value| Some(value), check).map_err(|error| unreadable(from, &error))?;
     std::fs::remove_file(&file).map_err(|error| unwritable(&file, &error))?;
     bootstrap::write_access_files(to, &identity)?;
     let next = format!(

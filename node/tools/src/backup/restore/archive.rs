@@ -8,10 +8,13 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use strowger_model::time::TimeMs;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::object_store::Backend;
+use strowger_platform::operator_error::{OperatorError, code};
 
-use super::{RestoreOptions, Restored, failed, bootstrap_cluster, missing, prepare_data_dir, print_check, read_key_file, select_later};
+use super::{
+    RestoreOptions, Restored, bootstrap_cluster, failed, missing, prepare_data_dir, print_check, read_key_file,
+    select_later,
+};
 use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
 use crate::backup::later::LaterState;

@@ -269,12 +269,7 @@ impl Layout {
 
     /// Like `mono_audio`, but also returns whether every chunk was readable. An unreadable chunk is replaced by
     /// silence.
-    pub async fn checked_mono_audio(
-        &self,
-        catalog: &Catalog,
-        id: RecordingId,
-        range: &Range<u64>,
-    ) -> (Vec<i16>, bool) {
+    pub async fn checked_mono_audio(&self, catalog: &Catalog, id: RecordingId, range: &Range<u64>) -> (Vec<i16>, bool) {
         let mut is_complete = true;
         let count = |samples: u64| usize::try_from(samples).unwrap_or(usize::MAX);
         let first = range.start;

@@ -360,7 +360,9 @@ impl Replicator {
             let outcome = self.reconcile(local_audio, recording).await;
             self.busy.lock().remove(&recording);
             match outcome {
-                Some(ReconcileOutcome::Complete(samples)) => replicas.push(AudioReplica { recording, samples: Some(samples) }),
+                Some(ReconcileOutcome::Complete(samples)) => {
+                    replicas.push(AudioReplica { recording, samples: Some(samples) })
+                }
                 Some(ReconcileOutcome::NotNeeded) => not_needed.push(recording),
                 None => {}
             }

@@ -29,7 +29,8 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
         return true;
     }
     for chunk in Layout::find(&catalog.cluster, id).await.chunks {
-        let (local, replicas): (Vec<_>, Vec<_>) = chunk.replicas.iter().copied().partition(|(holder, _)| *holder == node);
+        let (local, replicas): (Vec<_>, Vec<_>) =
+            chunk.replicas.iter().copied().partition(|(holder, _)| *holder == node);
         // The recording may have been deleted meanwhile.
         if local.iter().any(|(_, slot)| intact.contains(slot)) || expected() == 0 {
             continue;

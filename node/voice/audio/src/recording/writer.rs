@@ -228,7 +228,11 @@ struct Orphans {
 
 impl Orphans {
     /// Records the latest scan and returns the recordings to delete.
-    fn confirm(&mut self, recordings: BTreeSet<RecordingId>, snapshot_generation: Option<u64>) -> BTreeSet<RecordingId> {
+    fn confirm(
+        &mut self,
+        recordings: BTreeSet<RecordingId>,
+        snapshot_generation: Option<u64>,
+    ) -> BTreeSet<RecordingId> {
         let current = Self { recordings, snapshot_generation };
         let previous = std::mem::replace(self, current);
         if snapshot_generation.is_none() || snapshot_generation != previous.snapshot_generation {
@@ -282,7 +286,11 @@ impl RecordingWriter {
 
     /// Encrypts a chunk, writes it and queues it for replication. Returns it if its recording has no key yet. Audio of
     /// a deleted or refused recording is dropped.
-    fn record(&self, recorded: RecordingChunk, replication_tx: &mpsc::Sender<ReplicatedChunk>) -> Option<RecordingChunk> {
+    fn record(
+        &self,
+        recorded: RecordingChunk,
+        replication_tx: &mpsc::Sender<ReplicatedChunk>,
+    ) -> Option<RecordingChunk> {
         let (recording, epoch) = split_key(recorded.key);
         let key = match self.catalog.key_to_write(recording) {
             KeyState::Ready(key) => key,
@@ -408,7 +416,8 @@ impl RecordingWriter {
         peers.retain(|node| *node != local_node);
         let state = self.state.read();
         let is_remote = |node: NodeId| {
-            state.in_different_zones(node, NodeId(local_node)) && state.nodes.get(&node).is_some_and(|row| row.is_serving())
+            state.in_different_zones(node, NodeId(local_node))
+                && state.nodes.get(&node).is_some_and(|row| row.is_serving())
         };
         peers.sort_by_key(|node| (!is_remote(NodeId(*node)), Some(*node) != last, *node < local_node, *node));
         peers

@@ -7,8 +7,8 @@ use strowger_model::ivr::prompt_set::CustomPromptSet;
 use strowger_model::ivr::speech::{self, Announcement, Language, PromptToken};
 use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
-use crate::speech::limits;
 use crate::speech::cache::AudioCache;
+use crate::speech::limits;
 use crate::speech::system_prompts::{self, SystemPrompts};
 
 /// Optional prompts that only add a menu option. Omitting them is better than switching language.
@@ -27,7 +27,9 @@ impl Phrase<'_> {
     pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
         match self {
             Self::Announcement(announcement) => speech::announcement_prompts(language, announcement),
-            Self::Voicemail(prompts) => prompts.iter().flat_map(|prompt| voicemail_prompt_names(language, prompt)).collect(),
+            Self::Voicemail(prompts) => {
+                prompts.iter().flat_map(|prompt| voicemail_prompt_names(language, prompt)).collect()
+            }
             Self::Report(phrase) => report_prompts(language, phrase),
         }
     }

@@ -328,7 +328,8 @@ mod tests {
         for language in Language::ALL {
             let numbers = (0..=1_000).map(|n| n * n * n * 999);
             let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
-            let announcement_words = announcements.iter().flat_map(|announcement| announcement_prompts(language, announcement));
+            let announcement_words =
+                announcements.iter().flat_map(|announcement| announcement_prompts(language, announcement));
             let days = (1..=366).flat_map(|day| value_at(language, "date", day));
             let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
             let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];

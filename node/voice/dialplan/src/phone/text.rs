@@ -99,7 +99,8 @@ fn is_remark(number: &str, suffix: &str) -> bool {
     if number.ends_with(['(', '[']) {
         return count_digits(suffix) <= REMARK_DIGITS_MAX;
     }
-    let is_separated = number.ends_with(' ') || suffix.starts_with(|first: char| !first.is_ascii() || ",;".contains(first));
+    let is_separated =
+        number.ends_with(' ') || suffix.starts_with(|first: char| !first.is_ascii() || ",;".contains(first));
     let masks_digits = suffix.chars().all(|c| "xX*?… ".contains(c));
     is_separated && !masks_digits && count_digits(suffix) == 0
 }

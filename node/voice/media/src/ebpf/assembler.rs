@@ -132,7 +132,12 @@ impl Assembler {
         self.store(memory, from);
     }
 
-    pub(super) fn atomic(&mut self, operation: Atomic, MemoryOperand(base, offset, _): MemoryOperand, source: Register) {
+    pub(super) fn atomic(
+        &mut self,
+        operation: Atomic,
+        MemoryOperand(base, offset, _): MemoryOperand,
+        source: Register,
+    ) {
         self.push(0xdb, (base, source), offset, operation as i32);
     }
 

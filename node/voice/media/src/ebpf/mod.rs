@@ -18,8 +18,8 @@
 //! CAP_NET_ADMIN. Only IPv4 is relayed.
 
 mod assembler;
-mod interfaces;
 mod entry;
+mod interfaces;
 mod program;
 mod system;
 
@@ -33,9 +33,9 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
-use self::interfaces::{Interfaces, interface_index_for};
 use self::entry::RelayRecord;
 pub(crate) use self::entry::{PacketRun, RelayEntry};
+use self::interfaces::{Interfaces, interface_index_for};
 use self::program::Maps;
 use self::system::{RelayIndexMap, RelayRecordMap};
 use crate::limits;
@@ -99,7 +99,8 @@ impl KernelRelay {
     }
 
     fn load(local_ip: IpAddr) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
-        let (table, records) = (RelayIndexMap::new(limits::KERNEL_RELAY_ENTRIES)?, RelayRecordMap::new(limits::KERNEL_RELAY_ENTRIES)?);
+        let (table, records) =
+            (RelayIndexMap::new(limits::KERNEL_RELAY_ENTRIES)?, RelayRecordMap::new(limits::KERNEL_RELAY_ENTRIES)?);
         let scratch = system::create_scratch_map()?;
         let program = system::load_program(&program::assemble(&Maps {
             table: table.descriptor(),
@@ -117,7 +118,8 @@ impl KernelRelay {
         }
         let (requests, inbox) = unbounded();
         let relay = Arc::new(Self { records, free, requests, origin: (Instant::now(), system::monotonic_ns()) });
-        let mut controller = Controller { relay: Arc::clone(&relay), table, interfaces, failed_interfaces: BTreeSet::new(), free_tx };
+        let mut controller =
+            Controller { relay: Arc::clone(&relay), table, interfaces, failed_interfaces: BTreeSet::new(), free_tx };
         let thread = Builder::new().name("media-kernel".to_owned());
         let run = move || strowger_supervisor::run_blocking("media-kernel", || controller.run(&inbox));
         Ok((relay, thread.spawn(run)?))

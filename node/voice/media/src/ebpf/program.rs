@@ -6,9 +6,9 @@
 use std::mem::offset_of;
 use std::os::fd::BorrowedFd;
 
-use super::assembler::Comparison::{GreaterOrEqual, NotEqual, NotEqual32, Equal};
+use super::assembler::Comparison::{Equal, GreaterOrEqual, NotEqual, NotEqual32};
 use super::assembler::Operand::{Address, Immediate};
-use super::assembler::Operation::{Add, And, Multiply, Move, ShiftLeft, ShiftRight};
+use super::assembler::Operation::{Add, And, Move, Multiply, ShiftLeft, ShiftRight};
 use super::assembler::Register::{R0, R1, R2, R3, R6, R7, R8, R9, R10};
 use super::assembler::Width::{U8, U16, U32, U64};
 use super::assembler::{Assembler, Atomic, Instruction, MemoryOperand, Operand, Register, Width};
@@ -233,9 +233,11 @@ fn send(code: &mut Assembler) {
     let udp = (helper::L4_CSUM_REPLACE, offset::UDP_CHECKSUM);
     let optional = helper::F_MARK_MANGLED_0;
     let pseudo_header = optional | helper::F_PSEUDO_HDR;
-    for ((replace, checksum), changed, flags) in
-        [(ip, 0..offset::PORTS, 0), (udp, offset::ADDRESSES..offset::PORTS, pseudo_header), (udp, offset::PORTS..offset::END, optional)]
-    {
+    for ((replace, checksum), changed, flags) in [
+        (ip, 0..offset::PORTS, 0),
+        (udp, offset::ADDRESSES..offset::PORTS, pseudo_header),
+        (udp, offset::PORTS..offset::END, optional),
+    ] {
         let (old, new) = (Address(SCRATCH, RECEIVED + changed.start), Address(SCRATCH, SENT + changed.start));
         let length = Immediate((changed.end - changed.start).into());
         code.call(helper::CSUM_DIFF, &[old, length, new, length, Immediate(0)]);

@@ -86,8 +86,11 @@ impl Leg {
     /// Sets whether the far end may dial feature codes in the conversation that starts now. Earlier digits were for
     /// another party and are forgotten.
     pub(crate) fn intercept_feature_codes(&mut self, enabled: bool) {
-        self.feature_codes =
-            FeatureCodeGuard { enabled, is_stale: !self.dtmf_receiver.is_digit_active(), ..FeatureCodeGuard::default() };
+        self.feature_codes = FeatureCodeGuard {
+            enabled,
+            is_stale: !self.dtmf_receiver.is_digit_active(),
+            ..FeatureCodeGuard::default()
+        };
     }
 
     /// Queues a digit.

@@ -147,7 +147,13 @@ impl Leg {
     }
 
     /// Housekeeping for an open entry. Closes it if the far end has paused or the route has changed.
-    pub(crate) fn check_offload(&mut self, to: &mut Self, now: Instant, settings: &LegSettings, sink: &mut LegEventSink) {
+    pub(crate) fn check_offload(
+        &mut self,
+        to: &mut Self,
+        now: Instant,
+        settings: &LegSettings,
+        sink: &mut LegEventSink,
+    ) {
         self.sync_offload(to, now, sink);
         let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
         let continues = self.last_received.is_some_and(is_recent)
@@ -193,8 +199,10 @@ impl Leg {
     /// True if nothing else consumes this leg's audio and `to` receives it unmodified.
     fn can_offload(&self, to: &Self, now: Instant, settings: &LegSettings) -> bool {
         let is_plain_rtp = |leg: &Self| leg.srtp.is_none() && leg.webrtc.is_none();
-        let has_consumers =
-            self.jitter.is_some() || !self.tracks.is_empty() || self.inband_detector.is_some() || self.ringback_state.is_some();
+        let has_consumers = self.jitter.is_some()
+            || !self.tracks.is_empty()
+            || self.inband_detector.is_some()
+            || self.ringback_state.is_some();
         let accepts_audio = to.media.is_some_and(|media| media.send && !media.fax);
         settings.kernel.is_some()
             && is_plain_rtp(self)
@@ -216,7 +224,8 @@ impl Leg {
         };
         let endpoints = RtpEndpoints { remote, local };
         if self.offload.as_ref().map(|offload| offload.entry.endpoints()) != Some(endpoints) {
-            self.offload = kernel.allocate_entry(endpoints).map(|entry| KernelOffload { entry, last: None, synced_at: now });
+            self.offload =
+                kernel.allocate_entry(endpoints).map(|entry| KernelOffload { entry, last: None, synced_at: now });
         }
     }
 

@@ -30,7 +30,10 @@ impl RingbackState {
             // A fresh decoder adapts to a signal within milliseconds, and stays quiet without one.
             None if codec == Codec::G722 => {
                 let mut decoder = g722::Decoder::new();
-                payload.iter().flat_map(|byte| decoder.decode(*byte)).any(|sample| sample.unsigned_abs() >= AUDIBLE_PEAK)
+                payload
+                    .iter()
+                    .flat_map(|byte| decoder.decode(*byte))
+                    .any(|sample| sample.unsigned_abs() >= AUDIBLE_PEAK)
             }
             None => !payload.is_empty(),
         };

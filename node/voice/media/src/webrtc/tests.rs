@@ -250,7 +250,9 @@ fn unauthenticated_packets_get_no_response() {
     let (engine, _events) = engine(31_120);
     let mut browser = Browser::new();
     let address = browser.join(&engine, LegKey(1), browser.webrtc_params());
-    for credentials in [("here:there", "another-password-of-24-l"), ("here:nobody", PASSWORD), ("nobody:there", PASSWORD)] {
+    for credentials in
+        [("here:there", "another-password-of-24-l"), ("here:nobody", PASSWORD), ("nobody:there", PASSWORD)]
+    {
         assert!(!browser.check(address, credentials, QUIET_PERIOD), "{credentials:?}");
     }
     // A DTLS record, plain RTP, and a STUN message that is not a binding request.

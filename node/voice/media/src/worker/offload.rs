@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use super::{LegEventSink, Worker};
 use crate::leg::{Leg, LegSettings};
-use crate::limits::{KERNEL_RELAY_REFRESH, HOUSEKEEPING_INTERVAL};
+use crate::limits::{HOUSEKEEPING_INTERVAL, KERNEL_RELAY_REFRESH};
 
 /// Housekeeping passes between two refreshes of an entry.
 const REFRESH_ROUNDS: usize = (KERNEL_RELAY_REFRESH.as_millis() / HOUSEKEEPING_INTERVAL.as_millis()) as usize;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{TIMEOUT, Phone, local};
+use crate::common::{Phone, TIMEOUT, local};
 use strowger_media::{Codec, EngineConfig, Event, LegKey, RecordingChunk, RecordingKey, SimulatedEngine};
 
 /// A byte of loud speech in µ-law.

@@ -1,6 +1,6 @@
 //! In-band DTMF, and digits that must not reach the bridged peer.
 
-use crate::common::{Phone, RtpPacket, engine, wait_for_event, local};
+use crate::common::{Phone, RtpPacket, engine, local, wait_for_event};
 use strowger_media::{Codec, Digit, DtmfTransport, Event, LegMedia};
 
 /// Echoes received packets back.

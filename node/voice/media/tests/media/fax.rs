@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Phone, engine, wait_for_event, local};
+use crate::common::{Phone, engine, local, wait_for_event};
 use strowger_media::{Codec, DtmfTransport, Engine, EngineConfig, Event, LegMedia, limits};
 
 /// A T.38 endpoint.
@@ -13,7 +13,8 @@ fn gateway(engine: &Engine, key: u128) -> Phone {
 }
 
 fn switch_to_fax(engine: &Engine, phone: &Phone) {
-    let media = LegMedia { fax: true, dtmf_payload_type: None, local_dtmf_payload_type: None, ..phone.media(Codec::Pcma) };
+    let media =
+        LegMedia { fax: true, dtmf_payload_type: None, local_dtmf_payload_type: None, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, media).expect("configures");
     engine.stats(phone.leg).expect("applied");
 }

@@ -105,7 +105,10 @@ fn g722_and_g711_are_transcoded() {
         (&mut g722_phone, packets(700.0, Codec::G722), Codec::G722),
         (&mut g711_phone, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
-    let ratios = [received_power_ratio(&g711_phone, 700.0, Codec::Pcmu), received_power_ratio(&g722_phone, 1_100.0, Codec::G722)];
+    let ratios = [
+        received_power_ratio(&g711_phone, 700.0, Codec::Pcmu),
+        received_power_ratio(&g722_phone, 1_100.0, Codec::G722),
+    ];
     assert!(ratios.iter().all(|ratio| *ratio > 0.98), "{ratios:?}");
     engine.stop();
     assert!(engine.totals().packets_transcoded > 50);
@@ -134,7 +137,10 @@ fn music_mixes_and_recordings_work_with_g722() {
         (&mut g711_phone, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
     recorder.stop(key);
-    let ratios = [received_power_ratio(&g711_phone, 700.0, Codec::Pcmu), received_power_ratio(&g722_phone, 1_100.0, Codec::G722)];
+    let ratios = [
+        received_power_ratio(&g711_phone, 700.0, Codec::Pcmu),
+        received_power_ratio(&g722_phone, 1_100.0, Codec::G722),
+    ];
     assert!(ratios.iter().all(|ratio| *ratio > 0.95), "{ratios:?}");
     let chunk = chunks.recv().expect("recording chunk");
     let peak = |channel: usize| {

@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::common::{TIMEOUT, Phone, RtpPacket, wait_for_event, local};
+use crate::common::{Phone, RtpPacket, TIMEOUT, local, wait_for_event};
 use nix::sched::{CloneFlags, unshare};
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use socket2::{Domain, Protocol, Socket, Type};

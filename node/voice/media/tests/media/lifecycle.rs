@@ -5,7 +5,7 @@ mod fuzz;
 use std::collections::HashSet;
 use std::time::Duration;
 
-use crate::common::{TIMEOUT, Phone, engine, wait_for_event, local};
+use crate::common::{Phone, TIMEOUT, engine, local, wait_for_event};
 use proptest::prelude::*;
 use strowger_media::{
     Codec, Digit, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, OpenError, PlayToken,

@@ -1,17 +1,20 @@
 //! Integration tests of the media engine. They run in parallel, so each has its own RTP port range.
 
 mod admission;
+mod audio_quality;
+mod comfort_noise;
 mod common;
 mod dtmf_fallback;
+mod dtmf_tones;
 mod fax;
 mod files;
+mod g722_endpoints;
 mod impaired;
-mod kernel_relay;
 mod keepalive;
+mod kernel_relay;
 mod lifecycle;
 mod mixing;
 mod opus_endpoints;
-mod comfort_noise;
 mod playback;
 mod recording;
 mod relay;
@@ -19,7 +22,4 @@ mod restarts;
 #[path = "../../examples/replay/rig.rs"]
 mod rig;
 mod sequence;
-mod audio_quality;
 mod srtp;
-mod dtmf_tones;
-mod g722_endpoints;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Phone, TONES, engine, wait_for_event, local, power_ratio, send_tones};
+use crate::common::{Phone, TONES, engine, local, power_ratio, send_tones, wait_for_event};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
 use strowger_media::{Codec, Engine, Event, LegKey, LegMedia, Tone};
 

@@ -3,7 +3,7 @@
 use std::f64::consts::TAU;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, engine, wait_for_event, local};
+use crate::common::{Phone, engine, local, wait_for_event};
 use opus::{Application, Bitrate, Channels};
 use strowger_media::{Clip, Codec, Digit, Event, Law, RecordingChunk, Tone};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, engine, wait_for_event, local};
+use crate::common::{Phone, engine, local, wait_for_event};
 use strowger_media::{Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, SimulatedEngine, Tone};
 
 /// A clip whose samples are a ramp, so that each position in it can be recognised.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::common::{TIMEOUT, Phone, TONES, engine, local, power_ratio, send_tones};
-use strowger_media::{Codec, CHUNK_BYTES, Recorder, RecordingChunk, RecordingKey};
+use crate::common::{Phone, TIMEOUT, TONES, engine, local, power_ratio, send_tones};
+use strowger_media::{CHUNK_BYTES, Codec, Recorder, RecordingChunk, RecordingKey};
 
 const KEY: RecordingKey = RecordingKey(77);
 

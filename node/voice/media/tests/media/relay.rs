@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{TIMEOUT, Phone, engine, wait_for_event, local};
+use crate::common::{Phone, TIMEOUT, engine, local, wait_for_event};
 use strowger_media::{AllowedHosts, Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Repeat, Tone};
 
 #[test]
@@ -337,7 +337,11 @@ fn dtmf_uses_the_payload_type_of_each_side() {
     let caller = Phone::open(&engine, 1, local(2));
     let callee = Phone::open(&engine, 2, local(2));
     for (phone, remote_type, local_type) in [(&caller, 96, 96), (&callee, 97, 101)] {
-        let media = LegMedia { dtmf_payload_type: Some(remote_type), local_dtmf_payload_type: Some(local_type), ..phone.media(Codec::Pcmu) };
+        let media = LegMedia {
+            dtmf_payload_type: Some(remote_type),
+            local_dtmf_payload_type: Some(local_type),
+            ..phone.media(Codec::Pcmu)
+        };
         engine.configure(phone.leg, media).expect("configures");
     }
     engine.bridge(caller.leg, callee.leg).expect("bridges");
@@ -373,7 +377,8 @@ fn third_party_host_can_neither_send_nor_receive() {
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
     // The phone signals from a different host than its SDP advertises.
-    let media = LegMedia { signalling: Some(local(77)), allowed_hosts: AllowedHosts::Signalling, ..victim.media(Codec::Pcmu) };
+    let media =
+        LegMedia { signalling: Some(local(77)), allowed_hosts: AllowedHosts::Signalling, ..victim.media(Codec::Pcmu) };
     engine.configure(victim.leg, media).expect("configures");
     let mut third_party = Phone::from_host(local(66), victim.leg, victim.to);
     for _ in 0..100 {
@@ -397,7 +402,11 @@ fn unverified_host_budget_survives_renegotiation() {
     let victim = Phone::open(&engine, 1, local(2));
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
-    let unverified = LegMedia { signalling: Some(local(77)), allowed_hosts: AllowedHosts::UnverifiedSdp, ..victim.media(Codec::Pcmu) };
+    let unverified = LegMedia {
+        signalling: Some(local(77)),
+        allowed_hosts: AllowedHosts::UnverifiedSdp,
+        ..victim.media(Codec::Pcmu)
+    };
     let signalling_host = LegMedia { remote: Some((local(77), 4_000).into()), ..unverified };
     for round in 1..=5 {
         // The SDP alternates between the signalling host and the victim.

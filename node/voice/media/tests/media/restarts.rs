@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{Codec, EngineConfig, Event, MasterKey, SimulatedEngine, Suite};
 
-use crate::common::{TIMEOUT, Phone, RtpPacket, local};
+use crate::common::{Phone, RtpPacket, TIMEOUT, local};
 
 const EVENT: u8 = 101;
 const SILENCE: u8 = 0xff;

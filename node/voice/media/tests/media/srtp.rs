@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use crate::common::{TIMEOUT, Phone, TONES, engine, wait_for_event, local, power_ratio};
+use crate::common::{Phone, TIMEOUT, TONES, engine, local, power_ratio, wait_for_event};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{
@@ -183,9 +183,13 @@ fn no_keystream_is_used_twice() {
         let held = LegMedia { receive: false, ..media };
         let (mut sent, mut is_same_stream) = (0, false);
         // Initially, on hold, after the phone rekeys, and after a period without encryption.
-        for (media, keys) in
-            [(media, Some(original)), (held, Some(original)), (media, Some(changed)), (media, None), (media, Some(original))]
-        {
+        for (media, keys) in [
+            (media, Some(original)),
+            (held, Some(original)),
+            (media, Some(changed)),
+            (media, None),
+            (media, Some(original)),
+        ] {
             // A duplicate that is still in the socket would be relayed in the clear.
             plain.wait_until_received(&engine, sent);
             engine.configure_with_srtp(leg, media, keys).expect("configures");
@@ -251,7 +255,9 @@ fn another_node_decrypts_a_long_call_with_restored_rollovers() {
     });
     assert_eq!((rollover.ssrc, rollover.count), (secure.phone.ssrc, 1));
     first.stop();
-    for (ports, restored, should_decrypt) in [(30_666..=30_671, Vec::new(), false), (30_672..=30_677, vec![rollover], true)] {
+    for (ports, restored, should_decrypt) in
+        [(30_666..=30_671, Vec::new(), false), (30_672..=30_677, vec![rollover], true)]
+    {
         let (next, _events) = engine(ports, 1);
         let resumed = Phone::open(&next, 1, local(2));
         let media = secure.phone.media(Codec::Pcmu);

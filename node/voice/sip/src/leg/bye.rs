@@ -74,7 +74,8 @@ impl LegMachine {
         }
         let dialog_flow = bye_delivery.dialog_flow;
         let registered = (bye_delivery.resolver)();
-        let is_dialog_flow = |flow: &Flow| flow.connection == dialog_flow.connection && flow.remote == dialog_flow.remote;
+        let is_dialog_flow =
+            |flow: &Flow| flow.connection == dialog_flow.connection && flow.remote == dialog_flow.remote;
         let mut candidates = registered;
         if candidates.iter().any(is_dialog_flow) && core.transport.is_flow_alive(&dialog_flow) {
             candidates.retain(|flow| !is_dialog_flow(flow));
@@ -83,9 +84,9 @@ impl LegMachine {
             // No phone is registered on this flow, but the peer may still be reachable.
             candidates.push(dialog_flow);
         }
-        let next = candidates
-            .into_iter()
-            .find(|flow| !bye_delivery.tried.contains(flow) && (core.transport.is_flow_alive(flow) || *flow == dialog_flow));
+        let next = candidates.into_iter().find(|flow| {
+            !bye_delivery.tried.contains(flow) && (core.transport.is_flow_alive(flow) || *flow == dialog_flow)
+        });
         if let Some(flow) = next {
             bye_delivery.tried.push(flow);
             self.dialog.flow = flow;

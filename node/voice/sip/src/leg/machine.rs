@@ -2,9 +2,9 @@
 
 use super::bye::ByeDelivery;
 use super::info::InfoQueue;
+use super::ok_probe::OkProbe;
 use super::refer::Refer;
 use super::reliable::{EarlyDialog, ReliableProvisionals};
-use super::ok_probe::OkProbe;
 use super::roaming::RequestSource;
 use super::uac::UacInvite;
 use super::uas::UasInvite;

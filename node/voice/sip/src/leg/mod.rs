@@ -11,16 +11,16 @@
 //! RFC 3261 §§13–15, RFC 3262 (PRACK), RFC 3311 (UPDATE), RFC 3515 (REFER), RFC 3891 (Replaces), RFC 4028 (session
 //! timers), RFC 6086 (INFO).
 
+mod bye;
 mod challenge;
 mod early_media;
-mod bye;
 mod info;
 mod machine;
+mod ok_probe;
 mod redirect;
 mod refer;
 mod reinvite;
 mod reliable;
-mod ok_probe;
 mod roaming;
 mod session;
 mod uac;

@@ -75,7 +75,8 @@ impl LegMachine {
         };
         // Both are transient: 491 is glare, and 500 may mean that the peer is still processing an earlier INVITE (RFC
         // 3261 §14.2).
-        let retry = (min_se_raised || matches!(response.status, 491 | 500)) && invite.attempts < limits::GLARE_RETRIES_MAX;
+        let retry =
+            (min_se_raised || matches!(response.status, 491 | 500)) && invite.attempts < limits::GLARE_RETRIES_MAX;
         if retry {
             invite.attempts += 1;
             invite.backing_off = true;

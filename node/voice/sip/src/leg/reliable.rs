@@ -161,7 +161,8 @@ impl LegMachine {
     /// Retransmits the last response while its PRACK is outstanding.
     pub(super) fn retransmit_reliable(&mut self, core: &EndpointCore) {
         let is_pending = self.phase == Phase::Incoming;
-        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack) else {
+        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack)
+        else {
             return;
         };
         // T2 does not limit this interval (RFC 3262 §3).
@@ -188,7 +189,8 @@ impl LegMachine {
     /// PRACK timeout: the peer is considered lost (RFC 3262 §3).
     pub(super) fn on_prack_timeout(&mut self, core: &EndpointCore) {
         let is_pending = self.phase == Phase::Incoming;
-        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack) else {
+        let Some(reliable) = self.reliable.as_mut().filter(|provisionals| is_pending && provisionals.awaits_prack)
+        else {
             return;
         };
         if reliable.taken_over {
@@ -211,7 +213,9 @@ impl LegMachine {
         let Some(rack) = parse_rack(&request.headers) else {
             return respond(400);
         };
-        let matches_rack = |provisionals: &&mut ReliableProvisionals| provisionals.awaits_prack && rack == (provisionals.rseq, provisionals.cseq);
+        let matches_rack = |provisionals: &&mut ReliableProvisionals| {
+            provisionals.awaits_prack && rack == (provisionals.rseq, provisionals.cseq)
+        };
         let Some(reliable) = self.reliable.as_mut().filter(matches_rack) else {
             return respond(481);
         };

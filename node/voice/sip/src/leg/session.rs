@@ -24,7 +24,8 @@ impl LegMachine {
         let requested = request.headers.session_expires();
         // A peer without timer support would not understand a 422, and a UAS may not raise the interval (RFC 4028 §9),
         // so a too short one is ignored.
-        let is_long_enough = |requested: &SessionExpires| supported || requested.seconds >= limits::SESSION_INTERVAL_MIN_S;
+        let is_long_enough =
+            |requested: &SessionExpires| supported || requested.seconds >= limits::SESSION_INTERVAL_MIN_S;
         let Some(requested) = requested.filter(is_long_enough) else {
             // A request without Session-Expires disables the session timer (RFC 4028 §9), unless we are the refresher.
             if self.dialog.session.is_some_and(|session| !session.we_refresh) {

@@ -174,7 +174,8 @@ impl LegMachine {
         let mut request = self.dialog.request(Method::Invite);
         request.headers.push(HeaderName::Allow, ALLOW);
         // Our PRACK cannot carry an answer, so only advertise 100rel when the INVITE carries the offer.
-        let supported = if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHOUT_100REL };
+        let supported =
+            if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHOUT_100REL };
         request.headers.push(HeaderName::Supported, supported);
         self.add_session_expires(&mut request);
         if let Some(sdp) = sdp {

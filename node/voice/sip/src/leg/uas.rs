@@ -1,8 +1,8 @@
 //! UAS side: inbound INVITE and re-INVITE.
 
 use super::machine::{LegMachine, Phase, adopt_dialog, sdp_version};
-use super::reliable::ReliableProvisionals;
 use super::ok_probe::OkProbe;
+use super::reliable::ReliableProvisionals;
 use super::update::retry_later_response;
 use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::dialog::Dialog;

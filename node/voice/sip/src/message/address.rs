@@ -315,7 +315,8 @@ impl SessionExpires {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (seconds, params) = split_before(text, b';');
-        let refresher_uac = param_of(params, "refresher").flatten().map(|refresher| refresher.eq_ignore_ascii_case("uac"));
+        let refresher_uac =
+            param_of(params, "refresher").flatten().map(|refresher| refresher.eq_ignore_ascii_case("uac"));
         Some(Self { seconds: seconds.trim().parse().ok()?, refresher_uac })
     }
 }

@@ -107,8 +107,10 @@ impl<'a> Part<'a, '_> {
         let Some(boundary) = self.param("boundary").filter(|text| !text.is_empty()) else {
             return BodyContent::NoSdp;
         };
-        let contents =
-            split_parts(self.body, boundary.trim_end()).into_iter().take(PARTS_MAX).map(|body| parse_part(body).content(depth + 1));
+        let contents = split_parts(self.body, boundary.trim_end())
+            .into_iter()
+            .take(PARTS_MAX)
+            .map(|body| parse_part(body).content(depth + 1));
         let contents: Vec<BodyContent<'a>> = contents.collect();
         let alternative = self.media_type().eq_ignore_ascii_case("multipart/alternative");
         if !alternative && contents.contains(&BodyContent::Unsupported) && !self.is_optional() {

@@ -212,7 +212,12 @@ fn parse_response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Respo
     Ok(Response { status, reason: reason.to_owned(), headers, body })
 }
 
-fn parse_request(start: &str, headers: Headers, body: &[u8], first_error: Option<ParseError>) -> Result<Request, RejectedMessage> {
+fn parse_request(
+    start: &str,
+    headers: Headers,
+    body: &[u8],
+    first_error: Option<ParseError>,
+) -> Result<Request, RejectedMessage> {
     let version_at = start.as_bytes().windows(4).rposition(|window| window == b"SIP/");
     let version_at = version_at.ok_or(ParseError::new("not SIP", None))?;
     let version = start.get(version_at..).unwrap_or("");

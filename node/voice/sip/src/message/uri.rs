@@ -82,7 +82,14 @@ impl<'a> UriRef<'a> {
             SchemeRef::Other(_) => rest.len(),
         };
         (!rest.is_empty()).then_some(())?;
-        Some(Self { scheme, user: Some(rest.get(..user_end)?), host: "", port: None, params: rest.get(user_end..)?, headers: "" })
+        Some(Self {
+            scheme,
+            user: Some(rest.get(..user_end)?),
+            host: "",
+            port: None,
+            params: rest.get(user_end..)?,
+            headers: "",
+        })
     }
 
     fn parse_sip(scheme: SchemeRef<'a>, rest: &'a str) -> Option<Self> {

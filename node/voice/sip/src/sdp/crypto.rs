@@ -195,8 +195,9 @@ pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Opt
     let ours = previous_crypto(local);
     let find_keys = |match_tag: bool| {
         ours.iter().find_map(|offered| {
-            let is_match =
-                |line: &&CryptoAttribute| line.key.suite() == offered.key.suite() && (line.tag == offered.tag || !match_tag);
+            let is_match = |line: &&CryptoAttribute| {
+                line.key.suite() == offered.key.suite() && (line.tag == offered.tag || !match_tag)
+            };
             let line = theirs.crypto.iter().find(is_match)?;
             Some(SrtpKeys { ours: offered.key, theirs: line.key, mki: line.mki })
         })

@@ -3,13 +3,12 @@
 //! The parser drops everything it does not interpret, and all outgoing SDP is generated from typed values. For
 //! offer/answer see [`answer`].
 
-mod webrtc;
 mod crypto;
 mod fax;
 mod negotiate;
 mod text;
+mod webrtc;
 
-pub use webrtc::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
 pub use crypto::{CryptoAttribute, LocalSrtpKeys, SrtpPolicy, check_srtp_policy};
 pub use fax::{ErrorCorrection, RateManagement, T38Params};
 pub use negotiate::{
@@ -18,6 +17,7 @@ pub use negotiate::{
 };
 pub use strowger_types::codec::Codec;
 pub use text::{SdpError, parse};
+pub use webrtc::{DtlsSetup, NegotiatedWebRtc, WebRtcAttributes, parse_webrtc};
 
 use std::fmt;
 use std::net::IpAddr;
@@ -213,6 +213,6 @@ impl fmt::Display for Sdp {
 }
 
 #[cfg(test)]
-mod webrtc_tests;
-#[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod webrtc_tests;

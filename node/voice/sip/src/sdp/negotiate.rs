@@ -6,7 +6,7 @@
 
 use super::text::parse_origin;
 use super::{Direction, Media, Origin, Payload, Sdp, SrtpPolicy, T38Params};
-use super::{NegotiatedWebRtc, WebRtcAttributes, webrtc, crypto};
+use super::{NegotiatedWebRtc, WebRtcAttributes, crypto, webrtc};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -315,7 +315,8 @@ fn offer_payloads(local: &LocalMedia, previous: &[Payload]) -> Vec<Payload> {
         if !DYNAMIC.contains(&payload.number) {
             continue;
         }
-        let is_same = |previous: &&Payload| previous.rate == payload.rate && previous.name.eq_ignore_ascii_case(&payload.name);
+        let is_same =
+            |previous: &&Payload| previous.rate == payload.rate && previous.name.eq_ignore_ascii_case(&payload.name);
         if let Some(same) = previous.iter().find(is_same) {
             payload.number = same.number;
             continue;

@@ -3,7 +3,8 @@
 use super::*;
 
 const PASSWORD: &str = "4Kh0u3F9xQm1tZ7cVb2nWe5r";
-const FINGERPRINT: &str = "12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD:B9:B1:3F:82:18:3B:54:02:12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD";
+const FINGERPRINT: &str =
+    "12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD:B9:B1:3F:82:18:3B:54:02:12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD";
 
 /// A Chromium offer, trimmed to the audio-related lines.
 fn chromium() -> String {
@@ -163,9 +164,11 @@ fn rejects_one_sided_or_incomplete_webrtc() {
 
 #[test]
 fn webrtc_ignores_sdes_policy() {
-    for srtp_policy in
-        [SrtpPolicy::Off, SrtpPolicy::Optional(LocalSrtpKeys::generate()), SrtpPolicy::Required(LocalSrtpKeys::generate())]
-    {
+    for srtp_policy in [
+        SrtpPolicy::Off,
+        SrtpPolicy::Optional(LocalSrtpKeys::generate()),
+        SrtpPolicy::Required(LocalSrtpKeys::generate()),
+    ] {
         assert_eq!(check_srtp_policy(&chromium(), &srtp_policy), Ok(()));
         let mut ours = LocalMedia { srtp_policy, ..local() };
         let answered = answer(&chromium(), &ours).expect("negotiation succeeds");

@@ -105,7 +105,8 @@ impl ConnectionTable {
             }
         }
         let oldest = |connections: &Vec<(Instant, u64)>| connections.iter().min().copied();
-        let victims = unused.into_values().max_by_key(|connections| (connections.len(), std::cmp::Reverse(oldest(connections))));
+        let victims =
+            unused.into_values().max_by_key(|connections| (connections.len(), std::cmp::Reverse(oldest(connections))));
         let mut victims = victims.unwrap_or_default();
         victims.sort_unstable();
         // Spare at least one of several: it may belong to the phone that is connecting now.

@@ -8,11 +8,11 @@
 mod connections;
 mod framer;
 mod guard;
+mod handshake_limiter;
 mod protocol;
 mod public;
-mod tls;
 mod tcp;
-mod handshake_limiter;
+mod tls;
 mod udp;
 mod vacated;
 mod websocket;

@@ -81,7 +81,8 @@ pub(super) async fn run(
             let flow = Flow::udp(local, remote);
             if is_flooded {
                 // Unknown sources have a separate budget, so that they cannot use up that of trunks and phones.
-                let invites = if transport.guard.is_known(remote, now) { &mut known_invites } else { &mut unknown_invites };
+                let invites =
+                    if transport.guard.is_known(remote, now) { &mut known_invites } else { &mut unknown_invites };
                 if handler.shed(bytes, flow, FloodBudget::after(*invites)) {
                     continue;
                 }

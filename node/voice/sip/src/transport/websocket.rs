@@ -58,11 +58,7 @@ pub(super) async fn serve_websocket<S>(
 }
 
 /// Accepts an upgrade that offers the SIP subprotocol and comes from an allowed origin.
-fn admit(
-    handler: &dyn TransportHandler,
-    request: &Request,
-    mut response: Response,
-) -> Result<Response, ErrorResponse> {
+fn admit(handler: &dyn TransportHandler, request: &Request, mut response: Response) -> Result<Response, ErrorResponse> {
     let headers = request.headers();
     let offered = headers.get_all(PROTOCOL_HEADER).into_iter();
     let offered = offered.filter_map(|value| value.to_str().ok());

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{SDP, ScriptedPeer, events, sdp, test_ua, spec};
+use crate::common::{SDP, ScriptedPeer, events, sdp, spec, test_ua};
 use strowger_sip::leg::LegEvent;
 use strowger_sip::message::{HeaderName, response_to};
 use strowger_sip::transport::Flow;

@@ -1,6 +1,8 @@
 //! Calls between two endpoints over loopback, covering every leg code path.
 
-use crate::common::{Events, SDP, HandlerEvent, TestUa, events, fail_over, next_token, sdp, test_ua, test_ua_with, spec};
+use crate::common::{
+    Events, HandlerEvent, SDP, TestUa, events, fail_over, next_token, sdp, spec, test_ua, test_ua_with,
+};
 use strowger_sip::leg::{Leg, LegEndedBy, LegError, LegEvent};
 use strowger_sip::message::{HeaderName, Method, NameAddr, Uri, new_request};
 use strowger_sip::transport::Flow;
@@ -47,8 +49,11 @@ async fn ring_answer_ack_and_bye_from_either_side() {
         assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
         let hanging_up = if caller_ends { &caller } else { &callee };
         hanging_up.bye(Some(16)).unwrap();
-        let (first, second) =
-            if caller_ends { (&mut callee_events, &mut caller_events) } else { (&mut caller_events, &mut callee_events) };
+        let (first, second) = if caller_ends {
+            (&mut callee_events, &mut caller_events)
+        } else {
+            (&mut caller_events, &mut callee_events)
+        };
         assert_eq!(first.next().await, ended(LegEndedBy::Peer, Some(16)));
         assert_eq!(second.next().await, ended(LegEndedBy::Us, Some(16)));
     }

@@ -1,6 +1,6 @@
 //! A carrier that challenges every request of a call.
 
-use crate::common::{Events, ScriptedPeer, HandlerEvent, account, events, sdp, test_ua, spec};
+use crate::common::{Events, HandlerEvent, ScriptedPeer, account, events, sdp, spec, test_ua};
 use std::net::SocketAddr;
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Request, Response, response_to};

@@ -217,7 +217,10 @@ impl ScriptedPeer {
 
     pub async fn next(&self) -> (Message, SocketAddr) {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(TIMEOUT, self.socket.recv_from(&mut buffer)).await.expect("timed out waiting for a message").unwrap();
+        let (length, from) = timeout(TIMEOUT, self.socket.recv_from(&mut buffer))
+            .await
+            .expect("timed out waiting for a message")
+            .unwrap();
         (parse(&buffer[..length]).expect("a valid message"), from)
     }
 

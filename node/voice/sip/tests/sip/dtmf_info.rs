@@ -1,6 +1,8 @@
 //! DTMF via INFO over a lossy network: each digit arrives exactly once, in order.
 
-use crate::common::{EMPTY_BODY, Events, ScriptedPeer, HandlerEvent, TestUa, events, intervals, next_token, sdp, test_ua};
+use crate::common::{
+    EMPTY_BODY, Events, HandlerEvent, ScriptedPeer, TestUa, events, intervals, next_token, sdp, test_ua,
+};
 use strowger_sip::leg::{Leg, LegEvent};
 use strowger_sip::message::{Message, response_to};
 use tokio::time::timeout;

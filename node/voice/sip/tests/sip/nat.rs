@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::common::{LOOPBACK, SDP, ScriptedPeer, HandlerEvent, sdp, test_ua, spec};
+use crate::common::{HandlerEvent, LOOPBACK, SDP, ScriptedPeer, sdp, spec, test_ua};
 use strowger_sip::endpoint::OrphanedInvite;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::message::{HeaderName, response_to};

@@ -1,6 +1,6 @@
 //! The test phone against a minimal PBX: digest registration and a challenged call.
 
-use crate::common::{LOOPBACK, HandlerEvent, TestUa, events, next_token, sdp, test_ua};
+use crate::common::{HandlerEvent, LOOPBACK, TestUa, events, next_token, sdp, test_ua};
 use std::time::SystemTime;
 use strowger_sip::digest::{Algorithm, Challenge, DigestResponse, DigestVerdict, Verifier, ha1};
 use strowger_sip::leg::{LegEndedBy, LegEvent};

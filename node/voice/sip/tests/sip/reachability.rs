@@ -1,6 +1,6 @@
 //! Phones that are unreachable, have reconnected, or are behind a proxy; idle connections.
 
-use crate::common::{EMPTY_BODY, ScriptedPeer, TestUa, events, fail_over, sdp, test_ua, test_ua_with, spec};
+use crate::common::{EMPTY_BODY, ScriptedPeer, TestUa, events, fail_over, sdp, spec, test_ua, test_ua_with};
 use std::time::{Duration, Instant};
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, parse, response_to};
@@ -68,8 +68,10 @@ async fn read_message(stream: &mut TcpStream, start: &str) -> Message {
                 return parse(&text.as_bytes()[at..end]).unwrap();
             }
         }
-        let length =
-            timeout(crate::common::TIMEOUT, stream.read(&mut chunk)).await.expect("timed out waiting for data").unwrap();
+        let length = timeout(crate::common::TIMEOUT, stream.read(&mut chunk))
+            .await
+            .expect("timed out waiting for data")
+            .unwrap();
         assert!(length > 0, "closed before {start}");
         buffer.extend_from_slice(&chunk[..length]);
     }

@@ -126,7 +126,9 @@ async fn invalid_refers_are_rejected() {
     let replaces = "<sip:1003@demo.invalid?Replaces=a%40b%3Bto-tag%3D1>";
     let twice = format!("Refer-To: <sip:1@h>\r\n{}", refer_to("<sip:2@h>"));
     let mut cseq = 2;
-    for (headers, status) in [(refer_to(replaces), 400), (EMPTY_BODY.to_owned(), 400), (refer_to("1003"), 400), (twice, 400)] {
+    for (headers, status) in
+        [(refer_to(replaces), 400), (EMPTY_BODY.to_owned(), 400), (refer_to("1003"), 400), (twice, 400)]
+    {
         let refer = phone.request_text("REFER", cseq, &format!("r{cseq}"), &tag, &headers);
         phone.send(&refer, pbx.address).await;
         phone.response("REFER", status).await;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{EMPTY_BODY, SDP, ScriptedPeer, TestUa, events, sdp, test_ua, test_ua_with, spec};
+use crate::common::{EMPTY_BODY, SDP, ScriptedPeer, TestUa, events, sdp, spec, test_ua, test_ua_with};
 use strowger_sip::leg::{LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, response_to};
 use strowger_sip::timer::Intervals;

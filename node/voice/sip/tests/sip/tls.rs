@@ -1,6 +1,6 @@
 //! TLS and WebSocket: inbound connections from phones and browsers, and outbound connections to servers.
 
-use crate::common::{EMPTY_BODY, LOOPBACK, TIMEOUT, QueueHandler, HandlerEvent, events, sdp, spec};
+use crate::common::{EMPTY_BODY, HandlerEvent, LOOPBACK, QueueHandler, TIMEOUT, events, sdp, spec};
 use futures_util::{SinkExt, StreamExt};
 use rustls::client::ResolvesClientCert;
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -119,8 +119,12 @@ fn start_pbx(server: Option<TlsServer>, configure: impl FnOnce(&mut EndpointConf
     let (sender, handler_events) = unbounded_channel();
     let (certificate, key) = certificate();
     let cert_resolver = Arc::new(SwappableCert(Mutex::new(key)));
-    let handler =
-        Arc::new(TlsHandler { queue: QueueHandler(sender, false), server, clients: Mutex::default(), handshake_results: Mutex::default() });
+    let handler = Arc::new(TlsHandler {
+        queue: QueueHandler(sender, false),
+        server,
+        clients: Mutex::default(),
+        handshake_results: Mutex::default(),
+    });
     let mut config = EndpointConfig::new(crate::common::KEY);
     config.intervals = crate::common::intervals();
     config.certificate = Some(Arc::clone(&cert_resolver) as Arc<dyn ResolvesServerCert>);

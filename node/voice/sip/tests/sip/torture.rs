@@ -1,7 +1,7 @@
 //! Unusual and malformed messages pass through a whole endpoint: valid ones are not refused, and invalid ones
 //! are answered, or dropped with a cause.
 
-use crate::common::{QueueHandler, HandlerEvent};
+use crate::common::{HandlerEvent, QueueHandler};
 use std::sync::Arc;
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::message::{Message, parse};

@@ -1,6 +1,8 @@
 //! A scripted peer against one endpoint: message loss, forking, ordering and streams.
 
-use crate::common::{EMPTY_BODY, Events, SDP, ScriptedPeer, HandlerEvent, TestUa, events, next_token, sdp, test_ua, test_ua_with, spec};
+use crate::common::{
+    EMPTY_BODY, Events, HandlerEvent, SDP, ScriptedPeer, TestUa, events, next_token, sdp, spec, test_ua, test_ua_with,
+};
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, parse, response_to};
 use strowger_sip::stats::DropReason;

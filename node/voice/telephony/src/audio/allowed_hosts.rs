@@ -100,8 +100,12 @@ impl FarEnd {
             (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Sdp,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) if is_other_host => AllowedHosts::UnverifiedSdp,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Sdp,
-            (FarEndTrust::Device, _) | (FarEndTrust::Unauthenticated, ReturnRoutability::Confirmed) => AllowedHosts::Signalling,
-            (FarEndTrust::Unauthenticated, ReturnRoutability::Early | ReturnRoutability::Answered) => AllowedHosts::Unconfirmed,
+            (FarEndTrust::Device, _) | (FarEndTrust::Unauthenticated, ReturnRoutability::Confirmed) => {
+                AllowedHosts::Signalling
+            }
+            (FarEndTrust::Unauthenticated, ReturnRoutability::Early | ReturnRoutability::Answered) => {
+                AllowedHosts::Unconfirmed
+            }
         }
     }
 
@@ -122,7 +126,7 @@ mod tests {
 
     #[test]
     fn allowed_hosts_depend_on_trust_and_routability() {
-        use AllowedHosts::{UnverifiedSdp, Sdp, Signalling, Unconfirmed};
+        use AllowedHosts::{Sdp, Signalling, Unconfirmed, UnverifiedSdp};
         use ReturnRoutability::{Answered, Confirmed, Early};
         let host = IpAddr::from([127, 0, 0, 1]);
         let (same, other) = ([127, 0, 0, 1], [127, 0, 0, 9]);

@@ -77,7 +77,11 @@ impl MediaPolicy {
 
     /// The codecs for a re-offer: those already `negotiated` are retained, even if the site has changed.
     pub fn reoffer_codecs(&self, negotiated: Vec<Codec>) -> Vec<Codec> {
-        if self.codecs.is_empty() { merge_codecs(negotiated, &Codec::G711) } else { merge_codecs(negotiated, &self.codecs) }
+        if self.codecs.is_empty() {
+            merge_codecs(negotiated, &Codec::G711)
+        } else {
+            merge_codecs(negotiated, &self.codecs)
+        }
     }
 
     /// The codecs that the far end may offer.

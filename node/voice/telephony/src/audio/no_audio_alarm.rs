@@ -116,7 +116,9 @@ impl SilentCallTracker {
     fn update(&mut self, snapshot: Snapshot, now: TimeMs) {
         let retention_ms = if self.is_alarming() { ALARM_TTL_MS } else { WINDOW_MS };
         self.calls.extend(snapshot.silent);
-        self.calls.retain(|_, call| !snapshot.nodes_with_audio.contains(&call.node) && now.distance(call.last_seen) < retention_ms);
+        self.calls.retain(|_, call| {
+            !snapshot.nodes_with_audio.contains(&call.node) && now.distance(call.last_seen) < retention_ms
+        });
         while self.calls.len() > CALLS_MAX {
             // Later calls have higher ids.
             self.calls.pop_first();
@@ -192,7 +194,11 @@ fn take_snapshot(state: &State, qualities: &HashMap<LegId, LiveQuality>) -> Snap
             continue;
         }
         let contacts = silent_legs.iter().filter_map(|leg| leg.remote.as_deref());
-        let silent_call = SilentCall { node: call.owner, hosts: contacts.filter_map(contact_host).collect(), last_seen: state.meta.now };
+        let silent_call = SilentCall {
+            node: call.owner,
+            hosts: contacts.filter_map(contact_host).collect(),
+            last_seen: state.meta.now,
+        };
         snapshot.silent.insert(call.id, silent_call);
     }
     snapshot

@@ -33,7 +33,8 @@ pub(crate) fn restrict_codecs(
     mut policy: MediaPolicy,
     caller_codecs: &[Codec],
 ) -> Result<MediaPolicy, Cause> {
-    if caller_codecs.is_empty() || shared.engine.has_capacity(MediaWorkload::Transcoding) || is_exempt(shared, &policy) {
+    if caller_codecs.is_empty() || shared.engine.has_capacity(MediaWorkload::Transcoding) || is_exempt(shared, &policy)
+    {
         return Ok(policy);
     }
     policy.codecs = policy.offer_codecs(caller_codecs.to_vec());

@@ -48,10 +48,12 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
             let code = language.code();
             let sites = shared.state.read().all_sites();
             let pack = sites.iter().find_map(|site| site.prompt_sets.get(&code));
-            pack.and_then(|pack| phrase.render(pack, &shared.audio_cache, &shared.system_prompts)).unwrap_or_else(|| {
-                warn!(language = %code, "prompt unavailable; playing it in English");
-                shared.system_prompts.render_phrase(Language::En, phrase)
-            })
+            pack.and_then(|pack| phrase.render(pack, &shared.audio_cache, &shared.system_prompts)).unwrap_or_else(
+                || {
+                    warn!(language = %code, "prompt unavailable; playing it in English");
+                    shared.system_prompts.render_phrase(Language::En, phrase)
+                },
+            )
         }
     };
     Arc::new(Clip::from_pcm(samples))

@@ -153,7 +153,15 @@ enum ProbeAction {
 impl ProbeState {
     /// Schedules OPTIONS at `options_at`, and a re-INVITE at `reinvite_at` or as soon as the OPTIONS is answered.
     fn new(packets: u64, options_at: Instant, reinvite_at: Instant) -> Self {
-        Self { packets, options_at, probed_at: None, reinvite_at, probe_with_ok: false, ok_resent_at: None, call_ids: None }
+        Self {
+            packets,
+            options_at,
+            probed_at: None,
+            reinvite_at,
+            probe_with_ok: false,
+            ok_resent_at: None,
+            call_ids: None,
+        }
     }
 
     /// The schedule for a far end of this kind that has just fallen silent.

@@ -140,9 +140,11 @@ mod tests {
     fn caller_violating_the_encryption_policy_is_rejected() {
         let mut site = Site::default();
         site.emergency.insert("112".to_owned());
-        for (name, encryption) in
-            [("1000", EncryptionPolicy::Off), ("1001", EncryptionPolicy::Preferred), ("1002", EncryptionPolicy::Required)]
-        {
+        for (name, encryption) in [
+            ("1000", EncryptionPolicy::Off),
+            ("1001", EncryptionPolicy::Preferred),
+            ("1002", EncryptionPolicy::Required),
+        ] {
             let spec = ExtensionSpec { secure: encryption, ..ExtensionSpec::default() };
             site.extensions.insert(name.into(), spec);
         }

@@ -47,7 +47,8 @@ impl AddressConflicts {
         let mut conflicts = self.0.lock();
         conflicts.retain(|_, conflict| now.duration_since(conflict.last_seen) < EXPIRY);
         let persistent = conflicts.iter();
-        let persistent = persistent.filter(|(_, conflict)| conflict.last_seen.duration_since(conflict.first_seen) >= MIN_DURATION);
+        let persistent =
+            persistent.filter(|(_, conflict)| conflict.last_seen.duration_since(conflict.first_seen) >= MIN_DURATION);
         persistent.map(|(address, conflict)| (*address, conflict.mac)).collect()
     }
 }

@@ -210,7 +210,12 @@ fn publish(shared: &Arc<Shared>, progress: &mut ReconcileState, row: &AddressRow
 }
 
 /// Republishes addresses that were lost and reacquired between two passes, and reconciles the address hook.
-fn republish(shared: &Arc<Shared>, progress: &mut ReconcileState, held: &BTreeMap<IpAddr, AddressRow>, bound: &[IpAddr]) {
+fn republish(
+    shared: &Arc<Shared>,
+    progress: &mut ReconcileState,
+    held: &BTreeMap<IpAddr, AddressRow>,
+    bound: &[IpAddr],
+) {
     progress.published.retain(|address, _| bound.contains(address));
     for row in bound.iter().filter_map(|address| held.get(address)) {
         // Such an address was never unbound, but another node has announced it in the meantime.
@@ -360,7 +365,8 @@ fn is_on_link(address: IpAddr) -> bool {
 
 /// Reports to the cluster that this node cannot serve an address.
 pub(super) async fn report_barred(shared: &Shared, address: IpAddr, reason: AddressBarReason) {
-    let command = Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, reason };
+    let command =
+        Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, reason };
     match shared.commands.propose(&command, PROPOSE_TIMEOUT).await {
         Ok(_) => info!(%address, "service address reported as unavailable on this node"),
         Err(reason) => debug!(%address, %reason, "cannot report service address as unavailable yet"),
@@ -388,7 +394,8 @@ async fn give_up_unreachable(shared: &Shared, progress: &mut ReconcileState) {
         let row = shared.state.read().addresses.get(&address).cloned();
         let is_reported = row.is_some_and(|row| is_last_resort(shared, &row));
         if shared.cluster.can_act() && !is_reported {
-            let error = AcquireError { bar: AddressBarReason::LinkDown, reason: reason.to_string(), is_transient: true };
+            let error =
+                AcquireError { bar: AddressBarReason::LinkDown, reason: reason.to_string(), is_transient: true };
             self::handle_acquire_error(shared, progress, address, error).await;
         }
     }

@@ -243,7 +243,8 @@ mod tests {
             let flow = Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"));
             Checkpoint::Invite(StoredInvite { raw: raw.into(), flow, epoch: 1, answer: answer.map(str::to_owned) })
         };
-        let with_rollovers = SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
+        let with_rollovers =
+            SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
         let long_call = SrtpCheckpoint { quadrant: 3, ..SrtpCheckpoint::default() };
         let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("valid key length");
         let keys = SrtpKeys { ours: key(b'o'), theirs: key(b't'), mki: 0 };
@@ -265,7 +266,8 @@ mod tests {
                 assert!(!text.contains(secret), "{text}");
             }
             assert_eq!(Checkpoint::decode(&bytes, &other_vault).is_none(), is_secret);
-            let (decoded, decoded_srtp) = Checkpoint::decode_with_srtp(&bytes, &own_vault).expect("decodable checkpoint");
+            let (decoded, decoded_srtp) =
+                Checkpoint::decode_with_srtp(&bytes, &own_vault).expect("decodable checkpoint");
             assert_eq!(decoded.flow().remote, address("192.0.2.20:5060"));
             let expected = is_secret.then(|| srtp.clone());
             assert_eq!(decoded_srtp, expected.unwrap_or_default());

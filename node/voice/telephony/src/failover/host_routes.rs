@@ -17,7 +17,7 @@ use strowger_platform::operator_error::code;
 use tokio::sync::Mutex;
 use tracing::{debug, warn};
 
-use super::interface::{AddAddressError, find, add_or_renew, host_prefix_len};
+use super::interface::{AddAddressError, add_or_renew, find, host_prefix_len};
 use super::netlink::Netlink;
 
 /// The index of `lo` in every network namespace.
@@ -118,9 +118,9 @@ impl HostRoutes {
         };
         for (address, entry) in self.held.lock().await.iter_mut() {
             let local_metric = entry.metric.unwrap_or(0);
-            let is_superseded = routes
-                .iter()
-                .any(|route| supersedes(route, *address, local_metric) && is_from_own_router(route, *address, bgp_peers));
+            let is_superseded = routes.iter().any(|route| {
+                supersedes(route, *address, local_metric) && is_from_own_router(route, *address, bgp_peers)
+            });
             // Without a session, a missing route says nothing about the successor.
             let is_vacant = !is_superseded && has_session(*address);
             if entry.poll_restore(is_vacant, Instant::now()) {
@@ -228,7 +228,8 @@ async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink
 }
 
 fn supersedes(route: &RouteMessage, address: IpAddr, local_metric: u32) -> bool {
-    let is_lower = |attribute: &RouteAttribute| matches!(attribute, RouteAttribute::Priority(metric) if *metric < local_metric);
+    let is_lower =
+        |attribute: &RouteAttribute| matches!(attribute, RouteAttribute::Priority(metric) if *metric < local_metric);
     route.attributes.contains(&RouteAttribute::Destination(address.into())) && route.attributes.iter().any(is_lower)
 }
 
@@ -247,7 +248,9 @@ fn is_from_own_router(route: &RouteMessage, address: IpAddr, bgp_peers: &[(IpNet
         .filter(|(network, _)| network.contains(&address))
         .map(|(_, router)| RouteAttribute::Gateway((*router).into()))
         .collect();
-    own_routers.is_empty() || gateways.is_empty() || gateways.into_iter().any(|attribute| own_routers.contains(attribute))
+    own_routers.is_empty()
+        || gateways.is_empty()
+        || gateways.into_iter().any(|attribute| own_routers.contains(attribute))
 }
 
 /// An IPv6 socket keeps sending from a removed address, so a policy rule has to drop its packets.

@@ -12,8 +12,8 @@ use strowger_model::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
 use strowger_platform::disk::STORE_HEADROOM;
-use strowger_platform::tombstones::AWAITS_POSTGRES;
 use strowger_platform::operator_error::code;
+use strowger_platform::tombstones::AWAITS_POSTGRES;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::debug;
@@ -116,7 +116,10 @@ pub async fn wait_reported(shared: &Shared) {
         row.is_some_and(|row| !row.host.networks.is_empty())
     };
     let deadline = tokio::time::Instant::now() + PROPOSE_TIMEOUT + POLL_INTERVAL;
-    while !is_reported() && !strowger_platform::networks::networks().is_empty() && tokio::time::Instant::now() < deadline {
+    while !is_reported()
+        && !strowger_platform::networks::networks().is_empty()
+        && tokio::time::Instant::now() < deadline
+    {
         tokio::time::sleep(POLL_INTERVAL / 4).await;
     }
 }

@@ -163,8 +163,9 @@ fn reject(shared: &Arc<Shared>, row: &OrphanedLegRow, stored: &StoredInvite, add
 pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     let rows: Vec<OrphanedLegRow> = {
         let state = shared.state.read();
-        let is_ringing =
-            |row: &&OrphanedLegRow| row.checkpoint.is_none() && row.target.as_ref().is_some_and(|target| target.uri == uri);
+        let is_ringing = |row: &&OrphanedLegRow| {
+            row.checkpoint.is_none() && row.target.as_ref().is_some_and(|target| target.uri == uri)
+        };
         state.orphaned_legs.values().filter(is_ringing).cloned().collect()
     };
     for row in rows {

@@ -175,7 +175,8 @@ pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
         }
         None if flow.protocol == Protocol::Udp => shared.endpoint().is_some_and(|endpoint| {
             let mut bound = endpoint.bound_addresses().into_iter();
-            let source = bound.find(|source| source.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*source));
+            let source =
+                bound.find(|source| source.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*source));
             source.is_some_and(|source| {
                 let local = SocketAddr::new(shared.address_facing(source, &flow), flow.local.port());
                 endpoint.send_raw(&Flow { local, ..flow }, &bytes)

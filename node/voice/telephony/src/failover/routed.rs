@@ -57,7 +57,8 @@ pub(crate) async fn maintain(shared: Arc<Shared>) {
             renewed_at = Instant::now();
             shared.host_routes.renew(has_lease).await;
         }
-        tokio::time::sleep_until(ticker::aligned_deadline(if is_idle { RENEWAL_INTERVAL } else { POLL_INTERVAL })).await;
+        tokio::time::sleep_until(ticker::aligned_deadline(if is_idle { RENEWAL_INTERVAL } else { POLL_INTERVAL }))
+            .await;
     }
 }
 
@@ -79,7 +80,8 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
         let (now, mut reports) = (Instant::now(), Vec::new());
         let previous = std::mem::take(&mut report_at);
         for row in &rows {
-            let mut causes = rows.iter().filter(|other| other.address == row.address || moves_pair(&shared, row, other));
+            let mut causes =
+                rows.iter().filter(|other| other.address == row.address || moves_pair(&shared, row, other));
             let failure = causes.find_map(|other| failure_reason(&shared, other, &unannounced));
             if !needs_report(&shared, row, failure.is_some()) {
                 continue;
@@ -145,7 +147,10 @@ fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
 /// True if the row records that this node lacks a BGP session or a working hook.
 fn is_reported(shared: &Shared, row: &AddressRow) -> bool {
     let holder_error = row.holder_error.as_ref().filter(|_| row.holder == Some(shared.node));
-    matches!(holder_error.or(row.barred.get(&shared.node)), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
+    matches!(
+        holder_error.or(row.barred.get(&shared.node)),
+        Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed)
+    )
 }
 
 fn needs_report(shared: &Shared, row: &AddressRow, has_failure: bool) -> bool {

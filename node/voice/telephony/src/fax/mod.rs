@@ -50,11 +50,7 @@ impl FaxTransfer {
             sender: state.fax_sender(call),
             attempt: fax.attempt,
             settings: Settings {
-                station_id: number
-                    .chars()
-                    .filter(|c| c.is_ascii_digit() || *c == '+')
-                    .take(STATION_ID_MAX)
-                    .collect(),
+                station_id: number.chars().filter(|c| c.is_ascii_digit() || *c == '+').take(STATION_ID_MAX).collect(),
                 header: spec.header.clone(),
                 timezone: site.timezone.clone(),
                 slow: failures > 0,
@@ -136,7 +132,8 @@ impl FaxTransfer {
             content.headers.insert(header::PARTIAL.to_owned(), error.clone());
         }
         let account = AccountId::new(Medium::Fax, &self.line);
-        let message = InboundMessage { account, from: self.sender.clone(), subject, content, ..InboundMessage::default() };
+        let message =
+            InboundMessage { account, from: self.sender.clone(), subject, content, ..InboundMessage::default() };
         self.commit(shared, FaxChange::Received(Box::new(message)))?;
         shared.alarms.clear(code::FAX_LOST, &shared.node.to_string());
         Ok(())

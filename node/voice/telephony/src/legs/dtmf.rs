@@ -76,7 +76,9 @@ impl DtmfState {
         }
         let is_recent = |at: Instant| now.saturating_duration_since(at) < DUPLICATE_WINDOW;
         self.recent.retain(|(_, _, at)| is_recent(*at));
-        let is_duplicate = |(other_digit, other_mode, _): &(Digit, TrunkDtmfMode, Instant)| *other_digit == digit && *other_mode != mode;
+        let is_duplicate = |(other_digit, other_mode, _): &(Digit, TrunkDtmfMode, Instant)| {
+            *other_digit == digit && *other_mode != mode
+        };
         if let Some(index) = self.recent.iter().position(is_duplicate) {
             let (_, first_mode, _) = self.recent.remove(index);
             // An in-band duplicate does not latch: a gateway that converts tones may miss one, and then only the tone
@@ -124,7 +126,9 @@ enum Delivery {
 fn delivery(source_mode: TrunkDtmfMode, target_mode: TrunkDtmfMode) -> Delivery {
     match (source_mode, target_mode) {
         (_, TrunkDtmfMode::Info) => Delivery::SipInfo,
-        (TrunkDtmfMode::Events, TrunkDtmfMode::Events) | (TrunkDtmfMode::Inband, TrunkDtmfMode::Inband) => Delivery::Relayed,
+        (TrunkDtmfMode::Events, TrunkDtmfMode::Events) | (TrunkDtmfMode::Inband, TrunkDtmfMode::Inband) => {
+            Delivery::Relayed
+        }
         (_, TrunkDtmfMode::Events | TrunkDtmfMode::Inband) => Delivery::Generated,
     }
 }
@@ -275,7 +279,7 @@ mod tests {
 
     #[test]
     fn digit_sent_in_two_modes_counts_once() {
-        use TrunkDtmfMode::{Events, Info, Inband};
+        use TrunkDtmfMode::{Events, Inband, Info};
         for presses in [
             vec![
                 ('5', Info, 0, true),
@@ -330,7 +334,11 @@ mod tests {
         let enqueue = |state: &mut DtmfState, digits: &str| {
             let overflow = digits.chars().filter_map(|symbol| {
                 let digit = Digit::from_char(symbol).expect("valid digit");
-                state.enqueue(PendingDigit { press: DtmfPress { digit, ms: 100 }, mode: TrunkDtmfMode::Events, is_held: true })
+                state.enqueue(PendingDigit {
+                    press: DtmfPress { digit, ms: 100 },
+                    mode: TrunkDtmfMode::Events,
+                    is_held: true,
+                })
             });
             digit_string(&overflow.collect::<Vec<_>>())
         };
@@ -349,11 +357,13 @@ mod tests {
 
     #[test]
     fn delivery_depends_on_both_dtmf_modes() {
-        use TrunkDtmfMode::{Events, Info, Inband};
         use Delivery::{Generated, Relayed, SipInfo};
-        for (mode, expected) in
-            [(Events, [Relayed, SipInfo, Generated]), (Info, [Generated, SipInfo, Generated]), (Inband, [Generated, SipInfo, Relayed])]
-        {
+        use TrunkDtmfMode::{Events, Inband, Info};
+        for (mode, expected) in [
+            (Events, [Relayed, SipInfo, Generated]),
+            (Info, [Generated, SipInfo, Generated]),
+            (Inband, [Generated, SipInfo, Relayed]),
+        ] {
             let found = TrunkDtmfMode::ALL.map(|target_mode| delivery(mode, target_mode));
             assert_eq!(found, expected, "{mode:?}");
         }

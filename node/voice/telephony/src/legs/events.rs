@@ -16,8 +16,8 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::{
-    LegEntry, accept_sdp, on_answered, audio_status, declined, early_media, end_sip, ended_event, fax, on_actor_started,
-    outgoing, redirect, refer, renegotiation, report_session_update, report_event, resume, roaming, srtp,
+    LegEntry, accept_sdp, audio_status, declined, early_media, end_sip, ended_event, fax, on_actor_started,
+    on_answered, outgoing, redirect, refer, renegotiation, report_event, report_session_update, resume, roaming, srtp,
 };
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;

@@ -229,7 +229,9 @@ pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u3
     let (address, epoch) = {
         let state = shared.state.read();
         let primary = state.addresses.get(&state.primary_address(address));
-        primary.filter(|primary| primary.address != address).map_or((address, epoch), |primary| (primary.address, primary.epoch))
+        primary
+            .filter(|primary| primary.address != address)
+            .map_or((address, epoch), |primary| (primary.address, primary.epoch))
     };
     let is_in_epoch = |call: &CallRow| (call.address, call.address_epoch) == (address, epoch);
     let is_bridgeable = |call: &CallRow| call.moved && is_in_epoch(call) && bridged_pair(call).is_some();
@@ -289,7 +291,9 @@ async fn resume_all(shared: Arc<Shared>, mut calls: Vec<CallId>, started: Instan
     };
     let (count, node_legs) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
     // Actors that poll for an address would starve the task that acquires it.
-    while address_epochs.keys().any(|address| node_legs.lacks_routed_member(*address)) && started.elapsed() < ROUTED_BIND_TIMEOUT {
+    while address_epochs.keys().any(|address| node_legs.lacks_routed_member(*address))
+        && started.elapsed() < ROUTED_BIND_TIMEOUT
+    {
         tokio::time::sleep(ADDRESS_POLL_INTERVAL).await;
     }
     let bridged = in_parallel(calls, cpu_count(), move |call| {

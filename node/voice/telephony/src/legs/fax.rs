@@ -24,7 +24,7 @@ use strowger_supervisor::task;
 use tracing::{debug, info};
 
 use super::super::Shared;
-use super::{LegEntry, log_leg_error, report_session_update, report_event};
+use super::{LegEntry, log_leg_error, report_event, report_session_update};
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::audio::session::MediaSession;
 

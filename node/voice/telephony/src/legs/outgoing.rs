@@ -317,7 +317,8 @@ impl NodeLegs {
             let failover_after = Duration::from_millis(timeouts.failover_ms);
             address_timeouts(failover_after, abort_after, tried_address.is_some())
         });
-        let mut headers = caller_id::asserted_identity_headers(&caller_identity, role, &route.host, route.account.as_deref());
+        let mut headers =
+            caller_id::asserted_identity_headers(&caller_identity, role, &route.host, route.account.as_deref());
         let auto_answer_headers = auto_answer::headers(&shared.state.read(), call, role, &route.host);
         match recovery {
             Some(recovery) => headers.extend(recovery.replaces.map(|dialog| (HeaderName::Replaces, dialog))),
@@ -398,7 +399,13 @@ impl NodeLegs {
     }
 
     /// Reports an outgoing leg that gets no response within `timeout`.
-    fn watch_for_response(&self, leg: LegId, sip: Leg, timeout: Duration, (remote, failed_address): (SocketAddr, Option<SocketAddr>)) {
+    fn watch_for_response(
+        &self,
+        leg: LegId,
+        sip: Leg,
+        timeout: Duration,
+        (remote, failed_address): (SocketAddr, Option<SocketAddr>),
+    ) {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
             tokio::time::sleep(timeout).await;
@@ -415,7 +422,13 @@ impl NodeLegs {
 
     /// The flows to a phone, static device or trunk, best first. Only a host name yields several, ordered by
     /// `srv_seed`.
-    pub(crate) fn flows(&self, (address, trunk): Origin<'_>, target: &LegTarget, uri: &Uri, srv_seed: u64) -> Vec<Flow> {
+    pub(crate) fn flows(
+        &self,
+        (address, trunk): Origin<'_>,
+        target: &LegTarget,
+        uri: &Uri,
+        srv_seed: u64,
+    ) -> Vec<Flow> {
         // With a Path, the next hop is its first proxy: the phone may not be directly reachable.
         let proxy = route_set(target).first();
         let proxy = proxy.and_then(|proxy| NameAddr::parse(proxy));
@@ -473,7 +486,11 @@ struct Hop<'a> {
 
 /// The response timeouts for one address: until failover, and until the leg is aborted. The trunk's timeouts are capped
 /// while its host has other addresses.
-fn address_timeouts(failover_after: Duration, abort_after: Option<Duration>, has_alternatives: bool) -> (Duration, Option<Duration>) {
+fn address_timeouts(
+    failover_after: Duration,
+    abort_after: Option<Duration>,
+    has_alternatives: bool,
+) -> (Duration, Option<Duration>) {
     if has_alternatives {
         let abort_after = abort_after.map(|abort_after| abort_after.min(ADDRESS_ABORT_TIMEOUT));
         return (failover_after.min(ADDRESS_FAILOVER_TIMEOUT), abort_after);
@@ -534,13 +551,15 @@ fn registered_flow(
     // A phone on this host may connect from one local address and listen on another.
     let is_loopback = |at: &SocketAddr| at.ip().to_canonical().is_loopback();
     let is_source_host = |hop_address: &SocketAddr| {
-        hop_address.ip().to_canonical() == remote.ip().to_canonical() || (is_loopback(hop_address) && is_loopback(&remote))
+        hop_address.ip().to_canonical() == remote.ip().to_canonical()
+            || (is_loopback(hop_address) && is_loopback(&remote))
     };
     if registered.transport == Transport::Tcp {
         // A phone on this host may advertise its LAN address and listen only there.
         let is_local = |hop_address: &SocketAddr| is_loopback(&remote) && is_local_host(hop_address.ip());
         // Any other phone whose Contact names another host is behind a NAT, which blocks inbound connections.
-        let hop_address = hop_address.filter(|hop_address| hop.is_proxy || is_source_host(hop_address) || is_local(hop_address))?;
+        let hop_address =
+            hop_address.filter(|hop_address| hop.is_proxy || is_source_host(hop_address) || is_local(hop_address))?;
         // The source port of the old connection is not a listening port.
         let host = if is_local(&hop_address) { hop_address.ip() } else { remote.ip() };
         let listen_address = SocketAddr::new(host, hop_address.port());

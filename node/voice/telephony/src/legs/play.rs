@@ -178,7 +178,9 @@ impl NodeLegs {
         };
         // `None` if playback did not start; otherwise its duration, if finite.
         let started = match audio {
-            Audio::Say(language, announcement) => play_once(playback::announcement(shared, leg, language, announcement)),
+            Audio::Say(language, announcement) => {
+                play_once(playback::announcement(shared, leg, language, announcement))
+            }
             Audio::Prompt(blob)
             | Audio::Advert(blob)
             | Audio::Whisper(blob)
@@ -195,7 +197,9 @@ impl NodeLegs {
             Audio::Tone(ConfirmationTone::Success)
             | Audio::ConferenceTone(ConfirmationTone::Success, _)
             | Audio::Mailbox(MailboxAudio::Tone, _) => tone(Tone::Confirmation),
-            Audio::Tone(ConfirmationTone::Error) | Audio::ConferenceTone(ConfirmationTone::Error, _) => tone(Tone::Refusal),
+            Audio::Tone(ConfirmationTone::Error) | Audio::ConferenceTone(ConfirmationTone::Error, _) => {
+                tone(Tone::Refusal)
+            }
             Audio::Ringing => {
                 // A caller without a media session was sent 180, and generates local ringback.
                 let ringback = Tone::Ringback(playback::tone_zone(shared, leg));

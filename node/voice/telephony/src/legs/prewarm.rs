@@ -68,7 +68,9 @@ impl LegTable {
     /// Whether both legs of a call are pre-warmed for exactly this row.
     pub fn is_prewarm_current(&self, call: &CallRow) -> bool {
         let prewarmed_calls = self.prewarm.calls.lock();
-        let is_ready = |prewarmed_call: &PrewarmedCall| prewarmed_call.legs.len() == prewarmed_call.pair.len() && prewarmed_call.call == *call;
+        let is_ready = |prewarmed_call: &PrewarmedCall| {
+            prewarmed_call.legs.len() == prewarmed_call.pair.len() && prewarmed_call.call == *call
+        };
         prewarmed_calls.get(&call.id).is_some_and(|prewarmed| is_ready(prewarmed))
     }
 }
@@ -168,7 +170,9 @@ impl NodeLegs {
         let open = |leg| Some((leg, self.resume_media(&call, leg, timing).ok()?));
         // Stop at the first failure, because `resume_and_bridge` matches the open legs to the pair by position.
         let legs: Vec<_> = pair.into_iter().map_while(open).collect();
-        (!legs.is_empty()).then(|| Box::new(PrewarmedCall { call, pair, legs, previous_owner, expires_at: Instant::now() + PREWARM_TTL }))
+        (!legs.is_empty()).then(|| {
+            Box::new(PrewarmedCall { call, pair, legs, previous_owner, expires_at: Instant::now() + PREWARM_TTL })
+        })
     }
 
     /// Closes pre-warmed calls that have ended, moved to another node, or expired.

@@ -39,7 +39,8 @@ impl NodeLegs {
     /// Starts recording these legs. If their call is already being recorded, that recording continues with them.
     pub(super) fn start_recording(&self, recorded: &RecordedLegs) {
         self.shared.legs.provisional.adopt(recorded);
-        if let Some((leg, silence_ms)) = recorded.customers.first().or(recorded.others.first()).zip(recorded.silence_ms) {
+        if let Some((leg, silence_ms)) = recorded.customers.first().or(recorded.others.first()).zip(recorded.silence_ms)
+        {
             let timeout = Duration::from_millis(silence_ms);
             self.arm_silence_timeout(*leg, recorded.recording, timeout);
         }

@@ -22,8 +22,8 @@ pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, repl
         // The old owner of the leg may have committed this request.
         let is_committed = call.transfer_report_for(leg).is_some_and(|report| report.request == request);
         let is_conference_transfer = replaces.is_some() && state.can_transfer_seat(call, leg);
-        let is_allowed =
-            (is_conference_transfer || state.can_transfer(call, leg)) && call.leg(leg).is_some_and(|leg| leg.external.is_none());
+        let is_allowed = (is_conference_transfer || state.can_transfer(call, leg))
+            && call.leg(leg).is_some_and(|leg| leg.external.is_none());
         Some((is_committed, is_allowed))
     });
     let (is_committed, is_allowed) = found.unwrap_or_default();
@@ -53,7 +53,13 @@ pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, repl
 }
 
 /// Passes a REFER to the call's actor.
-fn report_refer(shared: &Shared, leg: LegId, request: u32, (to, replaces): (&Uri, Option<&Replaces>), is_committed: bool) {
+fn report_refer(
+    shared: &Shared,
+    leg: LegId,
+    request: u32,
+    (to, replaces): (&Uri, Option<&Replaces>),
+    is_committed: bool,
+) {
     // The failed attempt is committed, so that a transferor who hangs up is recalled.
     let unknown = shared.state.read().has_level(3).then_some(OtherLeg::UNKNOWN);
     let replaced_leg =

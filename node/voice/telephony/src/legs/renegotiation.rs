@@ -14,7 +14,7 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::recovery::{self, DialogLoss};
-use super::{LegEntry, accept_sdp, end_sip, fax, log_leg_error, report_session_update, report_event};
+use super::{LegEntry, accept_sdp, end_sip, fax, log_leg_error, report_event, report_session_update};
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::audio::session::MediaSession;
 use crate::limits;

@@ -214,7 +214,8 @@ impl NodeLegs {
         }
         // Evaluate this first, since the node failure may be applied at any moment.
         let signalling_address = checkpoint.flow().local.ip();
-        let is_signalling_failing = !shared.moves_with(signalling_address, local_address) && is_failing(signalling_address);
+        let is_signalling_failing =
+            !shared.moves_with(signalling_address, local_address) && is_failing(signalling_address);
         let keeps_flow = row.epoch_offset > 0 && self.is_served(checkpoint.flow().local.ip());
         if !keeps_flow {
             self.relocate(&mut checkpoint, call.address);
@@ -280,7 +281,8 @@ impl NodeLegs {
         let shared = &self.shared;
         let is_grouped = shared.state.read().has_groups();
         let local_sdp = checkpoint.local_sdp().filter(|_| is_grouped);
-        local_sdp.and_then(|ours| shared.audio_address(&sdp::parse(ours).ok()?))
+        local_sdp
+            .and_then(|ours| shared.audio_address(&sdp::parse(ours).ok()?))
             .filter(|address| shared.moves_with(*address, call.address))
             .unwrap_or_else(|| shared.address_facing(call.address, &checkpoint.flow()))
     }

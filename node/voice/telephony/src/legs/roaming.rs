@@ -103,7 +103,8 @@ fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], 
     let direct = bindings.iter().filter(|binding| {
         (flow.protocol.is_websocket() || binding.flow.local.ip() == flow.local.ip()) && binding.flow.path.is_empty()
     });
-    let is_on_flow = |binding: &&Binding| binding.flow.remote == flow.remote && to_sip_flow(&binding.flow).protocol == flow.protocol;
+    let is_on_flow =
+        |binding: &&Binding| binding.flow.remote == flow.remote && to_sip_flow(&binding.flow).protocol == flow.protocol;
     let latest = |call_id: &str| {
         let same_phone = direct.clone().filter(|binding| binding.call_id == call_id);
         same_phone.max_by_key(|binding| (binding.cseq, is_on_flow(binding)))
@@ -111,7 +112,8 @@ fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], 
     // The dialog has moved on its own, and a refresh from its old address must not move it back.
     known.take_if(|known| known.remote != flow.remote);
     if let Some(known) = known.as_mut()
-        && let Some(binding) = latest(&known.call_id).filter(|binding| binding.cseq > known.cseq && !is_on_flow(binding))
+        && let Some(binding) =
+            latest(&known.call_id).filter(|binding| binding.cseq > known.cseq && !is_on_flow(binding))
     {
         known.cseq = binding.cseq;
         return Some(binding);

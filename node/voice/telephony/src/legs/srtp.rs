@@ -107,7 +107,12 @@ impl LegEntry {
     }
 
     /// Restores the SRTP state that the previous owner checkpointed. Call it once the session exists.
-    pub(super) fn restore_srtp(&mut self, leg: LegId, (reported, rollovers): (MediaKind, Vec<Rollover>), engine: &Engine) {
+    pub(super) fn restore_srtp(
+        &mut self,
+        leg: LegId,
+        (reported, rollovers): (MediaKind, Vec<Rollover>),
+        engine: &Engine,
+    ) {
         if !rollovers.is_empty() {
             // This fails only if the engine is stopping, and then the leg ends.
             let _ = engine.restore_rollovers(leg_key(leg), rollovers.clone());

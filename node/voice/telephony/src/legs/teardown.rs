@@ -36,8 +36,11 @@ impl NodeLegs {
                 LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
             })
         });
-        let (timeout, cause) =
-            if is_trunk == Some(true) { (TRUNK_TEARDOWN_TIMEOUT, Cause::NO_RESPONSE) } else { (TEARDOWN_TIMEOUT, Cause::NORMAL) };
+        let (timeout, cause) = if is_trunk == Some(true) {
+            (TRUNK_TEARDOWN_TIMEOUT, Cause::NO_RESPONSE)
+        } else {
+            (TEARDOWN_TIMEOUT, Cause::NORMAL)
+        };
         task::spawn(async move {
             tokio::time::sleep_until(ticker::aligned_deadline(timeout)).await;
             if let Some(remaining) = late_notice::time_left(&shared, leg) {

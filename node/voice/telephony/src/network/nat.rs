@@ -108,7 +108,11 @@ impl Shared {
 
 /// The port forwards: two lines per service address, and two more if the site uses encryption. `rtp_ports` maps an
 /// address's index and the address count to its RTP range.
-fn forwards(site: &Site, ports: SipPorts, rtp_ports: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>) -> Vec<String> {
+fn forwards(
+    site: &Site,
+    ports: SipPorts,
+    rtp_ports: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>,
+) -> Vec<String> {
     let mut lines = Vec::new();
     let count = site.public_ports().count();
     let uses_tls = site.uses_encryption();

@@ -108,7 +108,8 @@ impl Topology<'_> {
 
     /// A default route can hide a missing one. The trunk may still respond, because another node probes it.
     fn wrong_egress(&self, addresses: &[IpAddr], peer: IpAddr) -> Option<String> {
-        let routers = self.bgp_peers.iter().filter(|(routed, _)| addresses.iter().any(|address| routed.contains(address)));
+        let routers =
+            self.bgp_peers.iter().filter(|(routed, _)| addresses.iter().any(|address| routed.contains(address)));
         let on_link = routers.map(|(_, router)| router).chain(addresses);
         let own_subnets: Vec<IpNet> = on_link
             .filter(|address| address.is_ipv4() == peer.is_ipv4())

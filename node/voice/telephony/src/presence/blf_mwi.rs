@@ -133,8 +133,14 @@ pub async fn notify_once(shared: Arc<Shared>, request: Subscribe) {
     let row = SubscriptionRow::new(request, 0, TimeMs::default());
     let watched = (row.tenant.clone(), row.watched.clone());
     let content = ExtensionView::new(&shared.state.read(), &watched, shared.node).content(&row);
-    let notification =
-        Notification { address: row.address, row, cseq: Some(1), state: SubscriptionState::Ended, content, is_first: true };
+    let notification = Notification {
+        address: row.address,
+        row,
+        cseq: Some(1),
+        state: SubscriptionState::Ended,
+        content,
+        is_first: true,
+    };
     send(&shared, endpoint, &notification).await;
 }
 
@@ -191,7 +197,9 @@ impl Notifier {
                 served.insert(row.key(), ServedSubscription::after_sending(&notification));
                 notifications.push(notification);
             }
-            let is_terminated = |key: &SubscriptionKey, entry: &ServedSubscription| !entry.is_throttled && !state.subscriptions.contains_key(key);
+            let is_terminated = |key: &SubscriptionKey, entry: &ServedSubscription| {
+                !entry.is_throttled && !state.subscriptions.contains_key(key)
+            };
             let range = match only {
                 Some(only) => (Bound::Included(only.clone()), Bound::Included(only.clone())),
                 None => (Bound::Unbounded, Bound::Unbounded),
@@ -454,8 +462,11 @@ fn notify_body(dialog: &Dialog, notification: &Notification) -> (EventPackage, S
             message_summary(&entity, new, old)
         }
         EventPackage::Dialog => {
-            let ringing =
-                activity.ringing.map(|leg| WatchedDialog { id: leg.to_string(), is_initiator: false, is_ringing: true });
+            let ringing = activity.ringing.map(|leg| WatchedDialog {
+                id: leg.to_string(),
+                is_initiator: false,
+                is_ringing: true,
+            });
             // An outgoing call that is still ringing is reported as confirmed. Otherwise many phones would flash the
             // BLF key and offer to pick it up.
             let active = activity.active.map(|call| WatchedDialog {

@@ -40,7 +40,9 @@ pub fn connection_status(state: &State, call: &CallRow, leg: LegId) -> PhoneConn
     let others = others.filter_map(|row| Some(row.target.as_ref()?.uri.as_str()));
     let others: Vec<&str> = others.collect();
     match target_status(state, &phone, target, &others) {
-        PhoneConnection::Unchanged if awaits_reconnect(state, call, leg) => find_reconnected(state, &phone, target, &others),
+        PhoneConnection::Unchanged if awaits_reconnect(state, call, leg) => {
+            find_reconnected(state, &phone, target, &others)
+        }
         found => found,
     }
 }
@@ -55,7 +57,11 @@ fn target_status(state: &State, phone: &(TenantId, Extension), target: &LegTarge
     let old = binding_at(state, phone, target);
     if let Some(same) = old.filter(|old| may_be_connected(state, old)) {
         // Some phones reconnect from the same port, so the leg may still refer to the old connection.
-        return if same.flow == *flow { PhoneConnection::Unchanged } else { PhoneConnection::Reconnected(same.target()) };
+        return if same.flow == *flow {
+            PhoneConnection::Unchanged
+        } else {
+            PhoneConnection::Reconnected(same.target())
+        };
     }
     // An address move between two live nodes has no timestamp. Its phones are therefore expected to reconnect until
     // their registrations expire, except those cut off by an earlier node failure. A phone that is no longer registered
@@ -70,13 +76,20 @@ fn target_status(state: &State, phone: &(TenantId, Extension), target: &LegTarge
 }
 
 /// Finds the phone's new connection after it lost the one at `target`.
-fn find_reconnected(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
+fn find_reconnected(
+    state: &State,
+    phone: &(TenantId, Extension),
+    target: &LegTarget,
+    others: &[&str],
+) -> PhoneConnection {
     let Some(flow) = &target.flow else {
         return PhoneConnection::Unchanged;
     };
     let is_reconnected = |binding: &&Binding| {
         let new_flow = &binding.flow;
-        new_flow.transport != Transport::Udp && new_flow.remote.ip() == flow.remote.ip() && may_be_connected(state, binding)
+        new_flow.transport != Transport::Udp
+            && new_flow.remote.ip() == flow.remote.ip()
+            && may_be_connected(state, binding)
     };
     let reconnected: Vec<&Binding> = of_extension(state, phone).iter().filter(is_reconnected).collect();
     // Some phones put their new port in the Contact, and so appear as a different phone.

@@ -131,9 +131,10 @@ impl DisplacedRegistrations {
 fn raise_alarm(alarms: &NodeAlarms, extension: &Extension, displacement: &mut Displacement) {
     displacement.is_alarmed = true;
     let Displacement { phone_host, removed_by, .. } = displacement;
-    let what =
-        format!("the registration of {extension} at {phone_host} was removed by {removed_by}, but the phone is \
-         still reachable");
+    let what = format!(
+        "the registration of {extension} at {phone_host} was removed by {removed_by}, but the phone is \
+         still reachable"
+    );
     let next = format!("if {extension} has no phone at {removed_by}, its password is compromised: change it");
     alarms.warning(code::REGISTRATION_DISPLACED, extension.as_str(), what, next);
 }
@@ -239,7 +240,8 @@ mod tests {
 
     #[test]
     fn same_instance_at_a_new_address_is_a_move() {
-        let with_instance = |last, call_id| Binding { instance: Some(("<urn:uuid:7>".to_owned(), 1)), ..phone(last, call_id) };
+        let with_instance =
+            |last, call_id| Binding { instance: Some(("<urn:uuid:7>".to_owned(), 1)), ..phone(last, call_id) };
         let sender = RegisterSender { host: address(40), call_id: "new" };
         assert!(has_moved(&with_instance(30, "old"), &[with_instance(40, "new")], sender));
         assert!(!has_moved(&with_instance(30, "old"), &[phone(40, "new")], sender));

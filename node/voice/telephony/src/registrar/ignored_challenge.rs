@@ -43,7 +43,9 @@ impl IgnoredChallenges {
         }
         increment_bucket(&mut counts.phones, phone, threshold, now);
         let is_due = !counts.phones.has_capacity(&phone, threshold, now);
-        let is_logged = is_due && counts.log_lines.has_capacity(&source_key, burst, now) && counts.log_lines.add(source_key, burst, now);
+        let is_logged = is_due
+            && counts.log_lines.has_capacity(&source_key, burst, now)
+            && counts.log_lines.add(source_key, burst, now);
         if is_logged {
             warn!(
                 code = "SW0311",

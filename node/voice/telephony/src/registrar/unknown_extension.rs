@@ -101,7 +101,11 @@ impl KnownNetworks {
 
 /// The unknown name in a login: the extension being registered, or else the account. Self-provisioned phones and agent
 /// softphones have their own logins, and are exempt.
-pub(crate) fn unknown_name<'l>(site: &Site, expected: Option<&'l Extension>, account: &'l Extension) -> Option<&'l Extension> {
+pub(crate) fn unknown_name<'l>(
+    site: &Site,
+    expected: Option<&'l Extension>,
+    account: &'l Extension,
+) -> Option<&'l Extension> {
     if has_own_login(site, account) {
         return None;
     }

@@ -223,8 +223,8 @@ fn verify(
         // is not a guess.
         (DigestVerdict::Valid, None) if has_own_login(site, &account) => Err(SenderIdentity::InvalidCredentials),
         (verdict, _) => {
-            let is_guess =
-                verdict == DigestVerdict::Valid || !is_former_password(shared, site, &account, digest, (request, source));
+            let is_guess = verdict == DigestVerdict::Valid
+                || !is_former_password(shared, site, &account, digest, (request, source));
             record_failed_login(shared, attempt, is_guess, now);
             let alarms = &shared.alarms;
             shared.unknown_extensions.on_rejected(alarms, flow.remote, unknown_name());

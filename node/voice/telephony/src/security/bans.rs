@@ -176,7 +176,8 @@ mod tests {
     use super::*;
 
     fn fail_login(tracker: &BanTracker, source: &str, account: &str, now: Instant) {
-        let attempt = SipLoginAttempt { source: source.parse().expect("valid address"), account, is_known_device: false };
+        let attempt =
+            SipLoginAttempt { source: source.parse().expect("valid address"), account, is_known_device: false };
         tracker.on_wrong_password(attempt, now);
     }
 

@@ -128,7 +128,10 @@ impl ExtensionLimits {
             emergency_calls: limiter(limits::EXTENSION_CALLS_BURST, limits::EXTENSION_CALL_INTERVAL),
             registrations: limiter(limits::EXTENSION_REGISTERS_BURST, limits::EXTENSION_REGISTER_INTERVAL),
             subscriptions: limiter(limits::EXTENSION_SUBSCRIBES_BURST, limits::EXTENSION_SUBSCRIBE_INTERVAL),
-            refreshes: Mutex::new(Buckets::new(max, limits::EXTENSION_REGISTER_INTERVAL * limits::EXTENSION_SOURCE_INTERVAL_FACTOR)),
+            refreshes: Mutex::new(Buckets::new(
+                max,
+                limits::EXTENSION_REGISTER_INTERVAL * limits::EXTENSION_SOURCE_INTERVAL_FACTOR,
+            )),
             refused: Mutex::new(Buckets::new(max, limits::REFUSED_CDR_INTERVAL)),
             unacked: Arc::default(),
             ports: Arc::default(),
@@ -208,7 +211,10 @@ impl ExtensionLimits {
     /// Reserves a slot for a static device's call until its ACK. `None` at the limit.
     pub fn reserve_unacked_device(&self, host: IpAddr, device: &Extension) -> Option<UnackedPermit> {
         let device_key = UnackedSource::Static(host, device.clone());
-        self.reserve_unacked(&[(UnackedSource::Host(host), limits::UNCONFIRMED_PER_HOST), (device_key, limits::UNCONFIRMED_PER_DEVICE)])
+        self.reserve_unacked(&[
+            (UnackedSource::Host(host), limits::UNCONFIRMED_PER_HOST),
+            (device_key, limits::UNCONFIRMED_PER_DEVICE),
+        ])
     }
 
     /// Reserves a slot for a trunk call until its ACK. A carrier never has more calls than `channels`.
@@ -248,7 +254,11 @@ impl ExtensionLimits {
 }
 
 /// Reserves port pairs for an extension, unless its total would exceed `max`.
-fn reserve_pairs(usage: &PortUsage, extension: &TenantKey<Extension>, (pairs, max): (usize, usize)) -> Option<RtpPortPermit> {
+fn reserve_pairs(
+    usage: &PortUsage,
+    extension: &TenantKey<Extension>,
+    (pairs, max): (usize, usize),
+) -> Option<RtpPortPermit> {
     let mut counts = usage.lock();
     let total = counts.get(extension).copied().unwrap_or_default() + pairs;
     if total > max {

@@ -69,10 +69,13 @@ impl SipLoginThrottle {
         let (source, account, pair) = self.keys(attempt);
         let failures = self.failures.lock();
         let threshold = limits::LOGIN_ATTACK_THRESHOLD;
-        let is_below_threshold =
-            failures.sources.has_capacity(&source, threshold, now) && failures.accounts.has_capacity(&account, threshold, now);
-        let limit =
-            if is_below_threshold || attempt.is_known_device { limits::LOGIN_FAILURES_PER_ACCOUNT } else { limits::LOGIN_FAILURES_UNDER_ATTACK };
+        let is_below_threshold = failures.sources.has_capacity(&source, threshold, now)
+            && failures.accounts.has_capacity(&account, threshold, now);
+        let limit = if is_below_threshold || attempt.is_known_device {
+            limits::LOGIN_FAILURES_PER_ACCOUNT
+        } else {
+            limits::LOGIN_FAILURES_UNDER_ATTACK
+        };
         failures.pairs.has_capacity(&pair, limit, now)
     }
 
@@ -109,7 +112,8 @@ impl SipLoginThrottle {
             *overflow += 1;
             return;
         }
-        let entry = unreported.entry(source).or_insert_with(|| FailedLogins { source, account: String::new(), count: 0 });
+        let entry =
+            unreported.entry(source).or_insert_with(|| FailedLogins { source, account: String::new(), count: 0 });
         entry.account.clear();
         entry.account.push_str(account);
         entry.count += 1;
@@ -238,7 +242,8 @@ mod tests {
     #[test]
     fn distributed_attack_gets_one_attempt_per_source() {
         let (logins, now) = (SipLoginThrottle::default(), Instant::now());
-        let tried: usize = (1..=100).map(|n| checked_attempts(&logins, attempt_from(&format!("192.0.2.{n}"), "1001"), now)).sum();
+        let tried: usize =
+            (1..=100).map(|n| checked_attempts(&logins, attempt_from(&format!("192.0.2.{n}"), "1001"), now)).sum();
         assert_eq!(tried, 50 + 90);
     }
 

@@ -112,7 +112,8 @@ impl CallRateLimiter {
         let is_new = self.by_source.has_capacity(&source, 1, now);
         let reserved = if is_new { 0 } else { limits::GUEST_CALLS_RESERVED };
         let total_burst = limits::GUEST_CALLS_TOTAL_BURST - reserved;
-        let has_capacity = self.by_source.has_capacity(&source, burst, now) && self.total.has_capacity(&(), total_burst, now);
+        let has_capacity =
+            self.by_source.has_capacity(&source, burst, now) && self.total.has_capacity(&(), total_burst, now);
         if !has_capacity || !self.by_source.add(source, burst, now) {
             return false;
         }

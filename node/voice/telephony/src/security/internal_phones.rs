@@ -158,7 +158,8 @@ mod tests {
         ] {
             let request = invite(from, extra_headers);
             let remote = SocketAddr::from(remote);
-            for (sources, expected) in [("10.77.0.0/24".to_owned(), in_network), (remote.ip().to_string(), exact_host)] {
+            for (sources, expected) in [("10.77.0.0/24".to_owned(), in_network), (remote.ip().to_string(), exact_host)]
+            {
                 let site = site(&sources);
                 let trunk = site.trunks.values().next().expect("a trunk");
                 let is_trunk_host = has_exact_source(trunk, remote.ip());

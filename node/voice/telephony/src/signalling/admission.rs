@@ -136,7 +136,8 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             invite.reject_without_retransmit(&response);
         }
         SenderIdentity::Identified(from)
-            if offer.t38_only().is_some() && (has_replaces || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
+            if offer.t38_only().is_some()
+                && (has_replaces || !shared.state.read().answers_t38(&tenant, &from, &to)) =>
         {
             reject_offer(shared, invite, &sdp::OfferRejection::NoAudio.into());
         }
@@ -202,8 +203,9 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
 /// The node-local instance that takes a call without quorum, if it may be an emergency call or callback.
 fn emergency_instance<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
     let expects_callback = |instance: &Shared| instance.state.read().recent_emergency_callers(wall()).next().is_some();
-    let may_be_emergency =
-        is_emergency_uri(shared, &invite.request().uri) || expects_callback(shared) || expects_callback(shared.survivability()?.telephony());
+    let may_be_emergency = is_emergency_uri(shared, &invite.request().uri)
+        || expects_callback(shared)
+        || expects_callback(shared.survivability()?.telephony());
     may_be_emergency.then(|| shared.local_instance()).flatten()
 }
 
@@ -395,7 +397,12 @@ fn extension_permits(
 
 /// Rejects a call that got no permit. A rate-limited emergency call is dropped instead if the phone retransmits, so
 /// that a retransmission can be admitted.
-fn reject_over_limit(shared: &Shared, invite: IncomingInvite, (reason, cause): (GuestRejection, Cause), is_emergency: bool) {
+fn reject_over_limit(
+    shared: &Shared,
+    invite: IncomingInvite,
+    (reason, cause): (GuestRejection, Cause),
+    is_emergency: bool,
+) {
     if is_emergency && reason == GuestRejection::ExtensionRateLimited && is_retransmitted(&invite) {
         shared.guests.count_rejection(reason);
         return invite.discard();

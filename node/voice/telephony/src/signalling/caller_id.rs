@@ -138,7 +138,11 @@ pub fn outbound_from_header(caller_id: &PresentedCallerId, host: &str, account: 
 
 /// Connected party headers for an internal phone. Some phones read P-Asserted-Identity and others Remote-Party-ID,
 /// which also gives the call's direction.
-pub fn connected_party_headers(caller_id: &PresentedCallerId, local: IpAddr, is_caller: bool) -> Vec<(HeaderName, String)> {
+pub fn connected_party_headers(
+    caller_id: &PresentedCallerId,
+    local: IpAddr,
+    is_caller: bool,
+) -> Vec<(HeaderName, String)> {
     let party = from_header(caller_id, &format_host(local));
     let side = if is_caller { "called" } else { "calling" };
     let privacy = if caller_id.hidden { "full" } else { "off" };

@@ -84,7 +84,11 @@ fn history(headers: &Headers) -> Vec<Hop> {
         let escaped = from.uri.headers.to_ascii_lowercase().replace("%3b", ";").replace("%3d", "=");
         let cause = target.and_then(|target| parameter(&target.uri.to_string(), "cause"));
         let cause = cause.or_else(|| parameter(&escaped, "cause"))?;
-        Some(Hop { from: from.clone(), reason: reason(&cause), is_private: is_all_private || mentions_history(&escaped) })
+        Some(Hop {
+            from: from.clone(),
+            reason: reason(&cause),
+            is_private: is_all_private || mentions_history(&escaped),
+        })
     };
     entries.iter().enumerate().filter_map(hop).collect()
 }

@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn two_forwards_are_listed_in_both_headers() {
-        let entry = |number: &str, when| DiversionEntry { number: number.to_owned(), reason: ForwardReason::Setting(when) };
+        let entry =
+            |number: &str, when| DiversionEntry { number: number.to_owned(), reason: ForwardReason::Setting(when) };
         let diverted = [entry("1002", ForwardWhen::Always), entry("1003", ForwardWhen::Busy)];
         let to = Uri::sip(Some("030123"), "192.0.2.50", None);
         let headers = format_headers(&diverted, &to, "192.0.2.1");

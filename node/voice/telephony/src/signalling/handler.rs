@@ -114,7 +114,11 @@ impl Handler for SipHandler {
         // Without quorum the holder is unreachable. In the private state the address has none.
         let is_cut_off = !self.shared.cluster.lease_valid();
         let survivability = self.shared.survivability().filter(|survivability| is_cut_off && survivability.is_seeded());
-        peer_relay::forward_to_holder(survivability.map_or(&self.shared, |survivability| &**survivability.telephony()), flow, bytes)
+        peer_relay::forward_to_holder(
+            survivability.map_or(&self.shared, |survivability| &**survivability.telephony()),
+            flow,
+            bytes,
+        )
     }
 
     fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {

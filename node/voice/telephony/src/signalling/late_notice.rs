@@ -83,7 +83,8 @@ pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
         return;
     };
     let is_sdp_accepted = sdp.is_some_and(|sdp| accept_sdp(shared, leg, sdp).is_ok());
-    let is_playing = is_playing || is_sdp_accepted && should_play(shared, leg, hangup_cause) && play_notice(shared, leg, sip.clone());
+    let is_playing = is_playing
+        || is_sdp_accepted && should_play(shared, leg, hangup_cause) && play_notice(shared, leg, sip.clone());
     let details = shared.legs.with_entry(leg, |entry| {
         let notice = &entry.late_notice;
         let is_billed = notice.language.is_none() && notice.hangup_cause.is_some();
@@ -99,8 +100,9 @@ pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
 
 /// True once we have begun to end this leg.
 pub fn is_ended(shared: &Shared, leg: LegId) -> bool {
-    let ended =
-        |entry: &mut crate::legs::LegEntry| entry.late_notice.hangup_cause.is_some() && entry.late_notice.language.is_some();
+    let ended = |entry: &mut crate::legs::LegEntry| {
+        entry.late_notice.hangup_cause.is_some() && entry.late_notice.language.is_some()
+    };
     shared.legs.with_entry(leg, ended).unwrap_or(false)
 }
 

@@ -87,7 +87,8 @@ pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     // Some phones swap the tags, giving them from their own point of view.
     let (to, from) = (&dialog.to_tag, &dialog.from_tag);
     let candidates = [(to, from), (from, to)].into_iter();
-    let mut candidates = candidates.filter_map(|(local_tag, remote_tag)| Some((tokens.from_tag(local_tag)?, remote_tag)));
+    let mut candidates =
+        candidates.filter_map(|(local_tag, remote_tag)| Some((tokens.from_tag(local_tag)?, remote_tag)));
     let (token, remote_tag) = candidates.next()?;
     let leg = peer_relay::leg_of(token);
     let (call, sip_call_id, checkpoint) = {

@@ -30,7 +30,8 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(stream: &Stream, tracks: &[&str]) -> Result<Self, Failure> {
-        let socket = dial(stream).await.map_err(|reason| (BotFailure::Unreachable, format!("cannot connect: {reason}")))?;
+        let socket =
+            dial(stream).await.map_err(|reason| (BotFailure::Unreachable, format!("cannot connect: {reason}")))?;
         let mut connection = Self {
             socket,
             writer: Writer::new(rand::random(), stream.tenant.to_string(), stream.call.to_string()),

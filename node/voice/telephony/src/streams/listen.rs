@@ -56,7 +56,8 @@ fn streams_for(shared: &Arc<Shared>, recorded: &RecordedLegs) -> Option<Vec<Stre
     let id = shared.legs.call_of(*recorded.customers.first().or(recorded.others.first())?)?;
     let state = shared.state.read();
     // Voicemail and IVR answers are recordings of their own.
-    let call = state.calls.get(&id).filter(|call| call.recording.id == Some(recorded.recording) && !call.is_training())?;
+    let call =
+        state.calls.get(&id).filter(|call| call.recording.id == Some(recorded.recording) && !call.is_training())?;
     let streams = state.site(&call.tenant)?.streams_of(call).map(|(name, spec)| {
         let mut parameters = call.data.variables.clone();
         parameters.insert("recording".to_owned(), recorded.recording.to_string());

@@ -119,7 +119,8 @@ pub(crate) async fn expire_alarms(shared: Arc<Shared>, wakes: WakeHub) {
     loop {
         let sites = shared.state.read().all_sites();
         shared.streams.alarms.lock().retain(|key, expires_at| {
-            let is_current = *expires_at > Instant::now() && sites.iter().any(|site| site.integration_url(key).is_some());
+            let is_current =
+                *expires_at > Instant::now() && sites.iter().any(|site| site.integration_url(key).is_some());
             if !is_current {
                 shared.alarms.clear(code::STREAM_FAILED, key);
             }

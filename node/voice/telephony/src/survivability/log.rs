@@ -59,10 +59,9 @@ impl RowsRead for LocalRows {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let rows = self
-            .seed
-            .iter()
-            .filter(|(row_table, (key, _))| *row_table == table && key.starts_with(prefix) && after < Some(key.as_slice()));
+        let rows = self.seed.iter().filter(|(row_table, (key, _))| {
+            *row_table == table && key.starts_with(prefix) && after < Some(key.as_slice())
+        });
         rows.take(limit).map(|(_, row)| row.clone()).collect()
     }
 }

@@ -23,7 +23,8 @@ pub(super) fn best_match<'s>(
     trunks.iter().copied().min_by_key(|(_, trunk)| {
         let users = called.each_ref().map(|uri| score(site, trunk, &uri.as_ref()?.user_text()?));
         let domain = trunk.registrar().and_then(Uri::parse).filter(|uri| uri.socket_address().is_none());
-        let is_called_domain = |domain: Uri| called.iter().flatten().any(|uri| uri.host.eq_ignore_ascii_case(&domain.host));
+        let is_called_domain =
+            |domain: Uri| called.iter().flatten().any(|uri| uri.host.eq_ignore_ascii_case(&domain.host));
         Reverse((users, domain.is_some_and(is_called_domain)))
     })
 }

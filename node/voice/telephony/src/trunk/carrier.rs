@@ -30,7 +30,11 @@ pub fn contact_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> St
 }
 
 /// The caller ID in the number format of a trunk's carrier.
-pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, caller_id: PresentedCallerId) -> PresentedCallerId {
+pub fn trunk_caller_id(
+    shared: &Shared,
+    trunk: &TenantKey<TrunkName>,
+    caller_id: PresentedCallerId,
+) -> PresentedCallerId {
     let state = shared.state.read();
     let site = state.site(&trunk.0);
     let spec = site.and_then(|site| Some((site, site.trunks.get(&trunk.1)?)));

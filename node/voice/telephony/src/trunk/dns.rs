@@ -292,7 +292,11 @@ fn required_hosts(state: &State) -> BTreeMap<Host, TrunkName> {
     required.collect()
 }
 
-async fn resolve_host(servers: Arc<[SocketAddr]>, host: Host, previous: Option<Servers>) -> (Host, Result<DnsAnswer, String>) {
+async fn resolve_host(
+    servers: Arc<[SocketAddr]>,
+    host: Host,
+    previous: Option<Servers>,
+) -> (Host, Result<DnsAnswer, String>) {
     // Rebuilt for each lookup, to pick up changes to the system's DNS configuration.
     let resolver = task::spawn_blocking(move || resolver::resolver(&servers)).await;
     let resolver = resolver.unwrap_or_else(|reason| Err(reason.to_string()));
@@ -318,7 +322,12 @@ fn require_reachable(answer: DnsAnswer, families: IpFamilies) -> Result<DnsAnswe
 }
 
 /// Applies the result of a lookup. On failure, the last known addresses are kept.
-fn on_lookup_result(shared: &Shared, lookups: &mut BTreeMap<Host, LookupState>, host: &Host, answer: Result<DnsAnswer, String>) {
+fn on_lookup_result(
+    shared: &Shared,
+    lookups: &mut BTreeMap<Host, LookupState>,
+    host: &Host,
+    answer: Result<DnsAnswer, String>,
+) {
     let Some(lookup) = lookups.get_mut(host) else {
         // The host was removed from the site.
         return;

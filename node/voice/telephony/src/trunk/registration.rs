@@ -131,7 +131,8 @@ impl RegistrationClient {
     }
 
     async fn settings_changed(&self, wakes: &WakeHub, current: &Settings) {
-        let (mut site, mut cluster, mut dns) = (wakes.site(), wakes.cluster(), self.shared.dns_cache.changed.subscribe());
+        let (mut site, mut cluster, mut dns) =
+            (wakes.site(), wakes.cluster(), self.shared.dns_cache.changed.subscribe());
         // A removed account loses its password, but still has to unregister with it.
         while self.settings().as_ref() == Some(current) || self.plan.is_obsolete(&self.shared.state.read()) {
             tokio::select! {

@@ -104,12 +104,7 @@ impl Rejections {
     }
 
     /// Raises the alarm for a rejected server certificate, or a missing client certificate.
-    pub(crate) fn on_certificate_rejected(
-        &self,
-        alarms: &NodeAlarms,
-        (server, now): (Server, TimeMs),
-        what: String,
-    ) {
+    pub(crate) fn on_certificate_rejected(&self, alarms: &NodeAlarms, (server, now): (Server, TimeMs), what: String) {
         let next = match server.1 {
             Some(_) => "check the trunk's host, port and `ca_file`, and the carrier's TLS versions and cipher suites",
             None => "have the peer present a client certificate, or set shows_certificate = false",

@@ -46,7 +46,8 @@ fn flow_to(trunk: &TrunkSpec, dns: &DnsCache, ports: SipPorts, uri: &Uri, curren
     };
     let literal = uri.socket_address();
     if trunk.outbound_proxy.is_some() && uri.param("lr").is_none() {
-        let is_trunk_uri = domains(trunk).any(|host| is_same_host(&host)) || literal.is_some_and(|at| is_trunk_address(at.ip()));
+        let is_trunk_uri =
+            domains(trunk).any(|host| is_same_host(&host)) || literal.is_some_and(|at| is_trunk_address(at.ip()));
         return is_trunk_uri.then_some(*current);
     }
     let is_ipv4 = current.local.is_ipv4();

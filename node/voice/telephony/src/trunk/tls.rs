@@ -13,8 +13,8 @@ use rustls::client::ResolvesClientCert;
 use rustls_pki_types::CertificateDer;
 use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_model::site::{Site, TrunkSpec};
-use strowger_platform::operator_error::printable;
 use strowger_platform::http_client::{parse_ca_certificates, system_roots};
+use strowger_platform::operator_error::printable;
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol, TlsClient, TlsServer};
 use strowger_state::State;
@@ -43,7 +43,8 @@ pub fn certificate_names(state: &State) -> String {
     let names = sites.flat_map(|site| {
         let public = site.public.as_ref().map(|public| public.address);
         let addresses = site.service_addresses.iter().copied().chain(public);
-        addresses.map(|address| address.to_string())
+        addresses
+            .map(|address| address.to_string())
             .chain([site.domain.clone(), site.realm().to_owned()])
             .chain(site.web.as_ref().map(|web| web.name.clone()))
     });
@@ -196,7 +197,12 @@ fn trunk_peer_at(shared: &Shared, state: &State, address: IpAddr) -> Option<Trun
 
 /// The TLS host name for an address: the one that resolves to it or, if the address is in the trunk's `sources`, the
 /// trunk's first.
-fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, resolves_to_address: impl Fn(&Uri) -> bool, address: IpAddr) -> Option<String> {
+fn host_at(
+    spec: &TrunkSpec,
+    proxy: Option<Uri>,
+    resolves_to_address: impl Fn(&Uri) -> bool,
+    address: IpAddr,
+) -> Option<String> {
     let secure = || secure_hosts(spec, proxy.clone());
     let found = secure().find(resolves_to_address);
     let is_source = || carrier::is_source(spec, address);

@@ -7,7 +7,7 @@ use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, hang_up, assert_two_way_audio, connect};
+use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, assert_two_way_audio, connect, hang_up};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![

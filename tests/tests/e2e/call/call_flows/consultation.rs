@@ -4,7 +4,7 @@ use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, segments, connect};
+use super::fixture::{CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, hang_up, segments};
 use crate::failover::reinvite::assert_tone;
 
 pub(super) fn flows() -> Vec<Flow> {
@@ -17,7 +17,9 @@ fn by_feature_code(pbx: &Pbx) {
     let [call, transferor] = connect(&caller, &callee, pbx.service(0));
     // Digits that are not a feature code are relayed to the far end.
     call.audio().send_dtmf("*15#");
-    eventually(DEADLINE, "the far end receives the digits", || (transferor.audio().counts().digits == "*15#").then_some(()));
+    eventually(DEADLINE, "the far end receives the digits", || {
+        (transferor.audio().counts().digits == "*15#").then_some(())
+    });
     for round in 0..2 {
         transferor.audio().send_dtmf("*2");
         assert_tone(&call, MUSIC_HZ, "the caller on hold");
@@ -40,8 +42,13 @@ fn by_feature_code(pbx: &Pbx) {
     assert_eq!(call.audio().counts().digits, "");
     let cdr = pbx.cdr("1450", "1451");
     let consultation = ["hold 1451 1450", "ring 1452 1451", "consult 1451 1452"];
-    let expected =
-        [&["ring 1451 1450", "talk 1450 1451"][..], &consultation, &["talk 1450 1451"], &consultation, &["talk 1450 1452"]];
+    let expected = [
+        &["ring 1451 1450", "talk 1450 1451"][..],
+        &consultation,
+        &["talk 1450 1451"],
+        &consultation,
+        &["talk 1450 1452"],
+    ];
     assert_eq!(segments(&cdr), expected.concat(), "{cdr:#}");
     let transfers = cdr["transfers"].as_array().into_iter().flatten();
     let statuses: Vec<_> = transfers.map(|transfer| &transfer["status"]).collect();

@@ -5,8 +5,8 @@ use strowger_tests::phone::{Call, Phase, Policy};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, hang_up, assert_two_way_audio, external_phone, connect};
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, assert_two_way_audio, connect, external_phone, hang_up};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![

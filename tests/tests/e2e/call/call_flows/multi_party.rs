@@ -8,8 +8,10 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, external_phone, segments, connect};
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use super::fixture::{
+    CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, external_phone, hang_up, segments,
+};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 use crate::media::mixes::{assert_mix_minus, assert_only_tones, assert_tone_absent};
 
 /// The tone of a fourth party.

@@ -4,7 +4,7 @@ use strowger_tests::cluster::GREETING_HZ;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, hang_up, assert_two_way_audio, external_phone};
+use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, assert_two_way_audio, external_phone, hang_up};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![Flow::new("caller opts out of recording", opt_out)]

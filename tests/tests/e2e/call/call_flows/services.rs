@@ -6,7 +6,7 @@ use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, segments, connect};
+use super::fixture::{CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, hang_up, segments};
 use crate::failover::reinvite::assert_tone;
 
 pub(super) fn flows() -> Vec<Flow> {

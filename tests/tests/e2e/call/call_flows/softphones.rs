@@ -15,7 +15,7 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
 use strowger_tests::phone::Phase;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Sipp, authentication};
-use strowger_tests::softphone::{SoftphoneConfig, Softphone, Softphones};
+use strowger_tests::softphone::{Softphone, SoftphoneConfig, Softphones};
 
 use super::fixture::segments;
 
@@ -168,8 +168,13 @@ impl Fixture {
             false => Baresip::start(&account),
         };
         let linphone = softphones.linphone(&config);
-        let pjsip =
-            softphones.pjsip(&SoftphoneConfig { address: address(83), user: PJSIP, password: &secrets[2], tone_hz: 880, ..config });
+        let pjsip = softphones.pjsip(&SoftphoneConfig {
+            address: address(83),
+            user: PJSIP,
+            password: &secrets[2],
+            tone_hz: 880,
+            ..config
+        });
         eventually(DEADLINE, "all three are registered", || {
             let rows = self.cluster.any_api().list("/v1/registrations")?;
             (rows.len() == 3).then_some(())

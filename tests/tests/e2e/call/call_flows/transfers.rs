@@ -7,13 +7,15 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::cluster::MUSIC_HZ;
-use strowger_tests::phone::{Call, Phase, Phone, CallView};
+use strowger_tests::phone::{Call, CallView, Phase, Phone};
 use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::fixture::{CALLER_HZ, FIRST_HZ, Pbx, LAST_HZ, hang_up, assert_two_way_audio, external_phone, segments, connect};
+use super::fixture::{
+    CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, external_phone, hang_up, segments,
+};
 use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PARK_SLOT, QUEUE};
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 
 /// Number prefixes of customers and of external transfer targets.
 const CUSTOMER: &str = "5551";
@@ -145,7 +147,8 @@ impl Case {
         let (accepted_at, third) = self.transfer(pbx, &phones, [&call, &agent_leg], parked);
         assert_two_way_audio([(&call, CALLER_HZ), (&third, LAST_HZ)]);
         if self.customer_hangs_up {
-            agent_leg.wait(DEADLINE, |view| view.refer_statuses.values().next_back() == Some(&200))
+            agent_leg
+                .wait(DEADLINE, |view| view.refer_statuses.values().next_back() == Some(&200))
                 .expect("the agent's phone is notified of success");
         }
         let agent_view = agent_leg.ended(DEADLINE).expect("the agent is released");
@@ -187,7 +190,13 @@ impl Case {
     }
 
     /// Performs the transfer. Returns the time at which the REFER was accepted, and the target's end of the call.
-    fn transfer(self, pbx: &Pbx, phones: &Phones, [call, agent_leg]: [&Call; 2], parked: Option<Call>) -> (Instant, Call) {
+    fn transfer(
+        self,
+        pbx: &Pbx,
+        phones: &Phones,
+        [call, agent_leg]: [&Call; 2],
+        parked: Option<Call>,
+    ) -> (Instant, Call) {
         let assert_accepted = |status: Option<u16>| {
             assert_eq!(status, Some(202), "{:?}", agent_leg.view());
             let at = Instant::now();

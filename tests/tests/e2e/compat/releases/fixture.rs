@@ -6,13 +6,13 @@ use std::process::Command;
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::binaries;
 use strowger_tests::clock::FakeClock;
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::daemon::{self, Daemon};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::binaries;
 use tempfile::TempDir;
 
 use super::cti;

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use strowger_tests::api::Api;
-use strowger_tests::{daemon, manual, binaries};
+use strowger_tests::{binaries, daemon, manual};
 
 use super::cti::Protocol;
 

@@ -29,8 +29,9 @@ pub fn add_to(site: Site) -> Site {
     let (carrier, source) = (carrier_address(), carrier_address().ip());
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let week = days.map(|day| format!("{day} = '00:00-24:00'\n")).concat();
-    let agents = EXTENSIONS
-        .map(|extension| format!("[[agent]]\nid = 'd{extension}'\nextension = '{extension}'\nqueues = ['outbound']\nsigned_in = true\n"));
+    let agents = EXTENSIONS.map(|extension| {
+        format!("[[agent]]\nid = 'd{extension}'\nextension = '{extension}'\nqueues = ['outbound']\nsigned_in = true\n")
+    });
     Site::from_text(site.text().replace("[tenant]", "[tenant]\ncountry = '49'"))
         .queue("outbound", 0, 0)
         .append(&agents.concat())

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 

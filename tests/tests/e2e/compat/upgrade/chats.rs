@@ -6,10 +6,10 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_tests::netns_cluster::NetnsCluster;
-use strowger_tests::netns_cluster::site::Site;
 use strowger_tests::api::Api;
 use strowger_tests::chat::Visitor;
+use strowger_tests::netns_cluster::NetnsCluster;
+use strowger_tests::netns_cluster::site::Site;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::chaos::load::agents_device;

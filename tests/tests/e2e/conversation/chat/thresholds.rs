@@ -4,7 +4,7 @@ use strowger_tests::browser::{self as chromium, Browser};
 use strowger_tests::poll::DEADLINE;
 
 use super::*;
-use crate::operations::alarms::{wait_for_alarm_cleared, wait_for_alarm};
+use crate::operations::alarms::{wait_for_alarm, wait_for_alarm_cleared};
 
 fn cli(cluster: &Cluster, line: &str) -> String {
     let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 
-use super::{Provider, field, mail, messages, path, expect_received};
+use super::{Provider, expect_received, field, mail, messages, path};
 
 fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
     let file = &message["attachments"][0];

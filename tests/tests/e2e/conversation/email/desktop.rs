@@ -86,7 +86,9 @@ fn drafts_and_unread_messages_are_not_lost() {
     page.click("#thread-pending");
     page.wait_for_text(DEADLINE, "has a new message");
     page.click("#unread-below");
-    super::eventually(DEADLINE, "the message is marked as read", || (!page.text().contains("Show the new message")).then_some(()));
+    super::eventually(DEADLINE, "the message is marked as read", || {
+        (!page.text().contains("Show the new message")).then_some(())
+    });
     page.click("#thread-pending");
     page.wait_for_text(DEADLINE, "· Pending");
 }

@@ -21,7 +21,10 @@ fn old_mail_becomes_history_across_a_failover() {
     let (mut cluster, provider) = Provider::start();
     for n in 0..OLD_MAILS {
         let maildir_path = if n % 2 == 0 { "new/NAME" } else { "cur/NAME:2,S" };
-        provider.store(maildir_path, mail(&format!("old{}", n % 10), "References: <root@example.org>\n", &format!("old {n}")));
+        provider.store(
+            maildir_path,
+            mail(&format!("old{}", n % 10), "References: <root@example.org>\n", &format!("old {n}")),
+        );
     }
     provider.run("touch -d '60 days ago' Maildir/new/* Maildir/cur/*");
     provider.store("new/NAME.recent", mail("anna", "Date: 1 Jan 2001 00:00 +0000\n", "recent"));

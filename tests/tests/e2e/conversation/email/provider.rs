@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use tempfile::TempDir;
 
-use crate::operations::http_proxy::{Server, self_signed, shell, run_ok};
+use crate::operations::http_proxy::{Server, run_ok, self_signed, shell};
 
 /// Dovecot refuses to access mail as root. The subfolder is 客服.
 const PREPARE: &str = r#"

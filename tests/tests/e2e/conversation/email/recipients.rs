@@ -28,7 +28,10 @@ fn each_recipient_gets_only_their_mail_once() {
     let parent = field(&forward, "message-id");
     provider.deliver(format!("From: parts@xn--bcher-kva.example\nIn-Reply-To: {parent}\n\nOur fault\n"));
     let supplier_reply = expect_received(&cluster, "Our fault");
-    assert!(supplier_reply["interaction"] == first["interaction"] && supplier_reply["forwarded"] == true, "{supplier_reply}");
+    assert!(
+        supplier_reply["interaction"] == first["interaction"] && supplier_reply["forwarded"] == true,
+        "{supplier_reply}"
+    );
 
     cli(&cluster, "reply", &first, "Sorry --reply-all --quote --cc mistyped@example.org");
     let reply = provider.expect_sent("Sorry");

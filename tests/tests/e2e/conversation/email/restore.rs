@@ -1,20 +1,21 @@
 //! A restored cluster resends no mail, and does not re-import the mail of erased people.
 
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::channel_failover;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 use super::provider::Provider;
-use super::{ACCOUNT, PASSWORD, configure, field, mail, expect_received, start_text_campaign};
+use super::{ACCOUNT, PASSWORD, configure, expect_received, field, mail, start_text_campaign};
 
 /// Waits until the SMTP server has accepted exactly one mail for each of these users.
 fn expect_recipients(provider: &Provider, expected: &[&str]) {
     let sent =
         eventually(DEADLINE, "the mail is sent", || Some(provider.sent()).filter(|sent| sent.len() >= expected.len()));
-    let users: Vec<&str> = sent.iter().filter_map(|message| field(message, "to").split(['<', '@']).rev().nth(1)).collect();
+    let users: Vec<&str> =
+        sent.iter().filter_map(|message| field(message, "to").split(['<', '@']).rev().nth(1)).collect();
     assert_eq!(users, expected);
 }
 

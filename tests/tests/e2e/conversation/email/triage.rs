@@ -6,7 +6,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::complaint::await_property;
-use super::{ACCOUNT, PASSWORD, Provider, configure, mail, path, post, expect_received};
+use super::{ACCOUNT, PASSWORD, Provider, configure, expect_received, mail, path, post};
 use crate::desktop::shift::open_desktop;
 
 struct Shift {

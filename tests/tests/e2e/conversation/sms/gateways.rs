@@ -77,7 +77,9 @@ fn check_twilio(cluster: &Cluster, smsc: &Smsc) {
     let url = format!("{ORIGIN}/sms/main/inbound");
     for (key, id, status) in [("guess", "SMa", 403), ("secret12", "SMb", 200), ("secret12", "SMb", 200)] {
         assert_eq!(
-            post(json!({ "url": url, "key": key, "form": { "From": number, "Body": SPECIAL_CHARS, "MessageSid": id } })),
+            post(
+                json!({ "url": url, "key": key, "form": { "From": number, "Body": SPECIAL_CHARS, "MessageSid": id } })
+            ),
             status
         );
     }

@@ -6,7 +6,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{Smsc, cli, expect_messages, expect_alarm, send, start, texts};
+use super::{Smsc, cli, expect_alarm, expect_messages, send, start, texts};
 use crate::outbound::agentless::{start_text_campaign, wait_for_task};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {

@@ -6,7 +6,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::gateways::ORIGIN;
-use super::{Smsc, cli, expect_messages, expect_alarm, send};
+use super::{Smsc, cli, expect_alarm, expect_messages, send};
 use crate::outbound::agentless::start_text_campaign;
 
 pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {

@@ -126,8 +126,7 @@ fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain_token: &str) {
     let call = phones.desks[0].call(phones.server, "1002");
     phones.ringing("1002");
     let active_call = api.list("/v1/calls").expect("calls").pop().expect("a call");
-    let answer =
-        json!({"id": "a", "type": "call_leg", "call": active_call["id"], "leg": active_call["legs"][1]["id"], "action": "answer"});
+    let answer = json!({"id": "a", "type": "call_leg", "call": active_call["id"], "leg": active_call["legs"][1]["id"], "action": "answer"});
     let dial = json!({"id": "d", "type": "call_dial", "extension": "1002", "to": "4000", "auto_answer": true});
     let check = |command: &serde_json::Value| {
         for (token, expected) in [(plain_token, 403), (scoped.as_str(), 403), (granted.as_str(), 200)] {

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 
 use strowger_tests::asterisk::Asterisk;
-use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::binaries::fixture;
 use strowger_tests::deb_package::DebPackage;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::{Client, LIBRARIES, Message};
 use super::{CALLER, Phones, dialplan, follower, headers, start};
@@ -79,7 +79,11 @@ fn ami_libraries_get_identical_traces_from_asterisk_and_strowger() {
     {
         phones.register(server);
         for library in LIBRARIES {
-            check_trace(&format!("{name} with {}", library.1), &mut Client::library(library, server.ip(), secret), &phones);
+            check_trace(
+                &format!("{name} with {}", library.1),
+                &mut Client::library(library, server.ip(), secret),
+                &phones,
+            );
         }
     }
 }
@@ -283,7 +287,9 @@ fn header<'m>(message: &'m Message, name: &str) -> &'m str {
 /// Asterisk runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
 pub fn trace(log: &[Message]) -> String {
     let channels: Vec<&Message> = log.iter().filter(|message| header(message, "event") == "Newchannel").collect();
-    let alias = |value: &str| match channels.iter().position(|channel| channel["channel"] == value || channel["uniqueid"] == value)
+    let alias = |value: &str| match channels
+        .iter()
+        .position(|channel| channel["channel"] == value || channel["uniqueid"] == value)
     {
         Some(index) => format!("{}#{index}", value.rsplit_once('-').unwrap_or_default().0),
         None => value.to_owned(),
@@ -299,7 +305,8 @@ pub fn trace(log: &[Message]) -> String {
         }
     }
     for channel in &channels {
-        let channel_events: Vec<&Message> = log.iter().filter(|message| message.get("channel") == channel.get("channel")).collect();
+        let channel_events: Vec<&Message> =
+            log.iter().filter(|message| message.get("channel") == channel.get("channel")).collect();
         let steps: Vec<String> = channel_events.iter().copied().filter_map(lifecycle_step).collect();
         let details: BTreeSet<String> = channel_events.iter().copied().filter_map(unordered_detail).collect();
         let _ = writeln!(

@@ -58,7 +58,8 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
         crm.log
             .iter()
             .position(|event| {
-                event.get("uniqueid").is_some_and(|id| id == "crm-1") && event.get(name).is_some_and(|actual| actual == value)
+                event.get("uniqueid").is_some_and(|id| id == "crm-1")
+                    && event.get(name).is_some_and(|actual| actual == value)
             })
             .expect(value)
     };

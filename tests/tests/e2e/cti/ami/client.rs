@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 
 use serde_json::Value;
-use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::binaries::fixture;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// Headers by lower-case name.
 pub type Message = BTreeMap<String, String>;
@@ -108,8 +108,9 @@ impl Client {
     /// The items of a list action.
     pub fn list(&mut self, action: &str) -> Vec<Message> {
         let response = self.ok(&format!("{action}{}", if self.child.is_some() { "" } else { " ActionID=list" }));
-        let items =
-            std::iter::repeat_with(|| self.wait_for(action, |message| message.get("actionid") == response.get("actionid")));
+        let items = std::iter::repeat_with(|| {
+            self.wait_for(action, |message| message.get("actionid") == response.get("actionid"))
+        });
         items.take_while(|item| !item.contains_key("eventlist")).collect()
     }
 

@@ -65,7 +65,8 @@ fn agent_sees_history_of_own_queues_only() {
 
     let token = page.eval("sessionStorage.token");
     let agent = cluster.api(1).with_token(token.as_str().expect("a token"));
-    for path in [format!("/{out_of_scope}/messages"), format!("?related={out_of_scope}"), format!("/{in_scope}/draft")] {
+    for path in [format!("/{out_of_scope}/messages"), format!("?related={out_of_scope}"), format!("/{in_scope}/draft")]
+    {
         let response = agent.get(&format!("/v1/interactions{path}"));
         assert_eq!(response.expect("a response").status, 404, "{path}");
     }

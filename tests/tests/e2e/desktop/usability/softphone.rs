@@ -9,7 +9,7 @@ use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{LATENCY, await_true};
-use crate::desktop::shift::{await_state, wait_for_two_way_audio, open_desktop, start_softphone};
+use crate::desktop::shift::{await_state, open_desktop, start_softphone, wait_for_two_way_audio};
 
 fn only_call(cluster: &Cluster) -> Value {
     eventually(DEADLINE, "one call", || cluster.any_api().list("/v1/calls").filter(|calls| calls.len() == 1)?.pop())

@@ -8,7 +8,7 @@ use strowger_tests::poll::poll_until;
 
 use super::TIMEOUT;
 use super::clients::Clients;
-use super::load::{Load, Totals, ConnectedCall};
+use super::load::{ConnectedCall, Load, Totals};
 
 /// The results so far.
 #[derive(Default)]
@@ -31,7 +31,13 @@ impl Checks {
     }
 
     /// Checks all invariants, and adds the failures that `extra_checks` returns.
-    pub fn check_all(&mut self, cluster: &NetnsCluster, load: &mut Load, extra_checks: impl FnOnce() -> Vec<String>, label: &str) {
+    pub fn check_all(
+        &mut self,
+        cluster: &NetnsCluster,
+        load: &mut Load,
+        extra_checks: impl FnOnce() -> Vec<String>,
+        label: &str,
+    ) {
         let before = self.failures.len();
         self.check_calls(load);
         self.failures.extend(extra_checks());
@@ -71,7 +77,8 @@ impl Checks {
             for leg in &call.legs {
                 if leg.ended(TIMEOUT).is_none() {
                     let view = leg.view();
-                    self.failures.push(format!("a leg of the call to {} was never disconnected: {view:?}", call.number));
+                    self.failures
+                        .push(format!("a leg of the call to {} was never disconnected: {view:?}", call.number));
                     leg.hang_up();
                 }
             }

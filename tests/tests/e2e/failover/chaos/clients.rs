@@ -12,11 +12,11 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::api::Api;
-use strowger_tests::rng::SeededRng;
 use strowger_tests::linearizability::{self, Access, Operation};
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::poll::{eventually, poll_until};
+use strowger_tests::rng::SeededRng;
 
 use super::TIMEOUT;
 
@@ -80,7 +80,13 @@ impl fmt::Display for Summary {
             f,
             "{} histories with {} writes acknowledged, {} unknown ({} of them seen late), {} refused, \
              {} reads; agents signed in or out {} times",
-            history.rounds, history.acknowledged, history.unknown, history.late, history.refused, history.reads, history.sign_in_changes
+            history.rounds,
+            history.acknowledged,
+            history.unknown,
+            history.late,
+            history.refused,
+            history.reads,
+            history.sign_in_changes
         )
     }
 }
@@ -97,7 +103,9 @@ impl Clients {
     pub fn start(cluster: &NetnsCluster, rng: &mut SeededRng) -> Self {
         let apis: Vec<Api> = cluster.numbers().map(|number| cluster.api(number)).collect();
         for agent in SHARED_REGISTERS.iter().map(|key| (*key).to_owned()).chain((0..CLIENTS).map(private_register)) {
-            eventually(TIMEOUT, "a register is ready", || (write(&apis[0], &agent, "w0") == WriteOutcome::Acknowledged).then_some(()));
+            eventually(TIMEOUT, "a register is ready", || {
+                (write(&apis[0], &agent, "w0") == WriteOutcome::Acknowledged).then_some(())
+            });
         }
         let shared = Arc::new(Shared {
             apis,
@@ -153,7 +161,11 @@ impl Clients {
         for (n, key) in SHARED_REGISTERS.iter().enumerate() {
             let mut operations = std::mem::take(&mut history.operations[n]);
             for values in &node_values {
-                operations.push(Operation { started, ended: Some(Instant::now()), access: Access::Read(values[n].clone()) });
+                operations.push(Operation {
+                    started,
+                    ended: Some(Instant::now()),
+                    access: Access::Read(values[n].clone()),
+                });
             }
             let read: BTreeSet<String> = operations
                 .iter()
@@ -165,7 +177,8 @@ impl Clients {
             for value in read.intersection(&history.refused_values) {
                 failures.push(format!("{value} was refused, but was read from {key}"));
             }
-            let is_read = |operation: &Operation| matches!(&operation.access, Access::Write(value) if read.contains(value));
+            let is_read =
+                |operation: &Operation| matches!(&operation.access, Access::Write(value) if read.contains(value));
             let (late, unseen): (Vec<_>, Vec<_>) = std::mem::take(&mut pending[n]).into_iter().partition(is_read);
             history.late += late.len();
             pending[n] = unseen;

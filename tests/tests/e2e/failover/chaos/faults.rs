@@ -5,10 +5,10 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::{NetnsCluster, service};
 use strowger_tests::cluster::node_number;
-use strowger_tests::rng::SeededRng;
+use strowger_tests::netns_cluster::{NetnsCluster, service};
 use strowger_tests::poll::eventually;
+use strowger_tests::rng::SeededRng;
 
 use super::TIMEOUT;
 use super::load::Load;
@@ -114,7 +114,8 @@ impl fmt::Display for Fault {
 impl Fault {
     /// Generates fault `number`, counted from 1. Two of three are unannounced.
     pub fn generate(number: usize, nodes: u8, rng: &mut SeededRng) -> Self {
-        let class = if number.is_multiple_of(3) { *rng.pick(&FaultClass::OTHERS) } else { *rng.pick(&FaultClass::UNANNOUNCED) };
+        let class =
+            if number.is_multiple_of(3) { *rng.pick(&FaultClass::OTHERS) } else { *rng.pick(&FaultClass::UNANNOUNCED) };
         let minority = u64::from((nodes - 1) / 2);
         let count = match class {
             FaultClass::MajorityLost => minority + 1,
@@ -155,7 +156,9 @@ impl Fault {
             FaultClass::ShortPause | FaultClass::ShortPartition if started.elapsed() > TOLERATED_OUTAGE => {
                 expected.is_overlong = true;
             }
-            FaultClass::ShortPause | FaultClass::ShortPartition | FaultClass::Resets | FaultClass::Drain => affected.clear(),
+            FaultClass::ShortPause | FaultClass::ShortPartition | FaultClass::Resets | FaultClass::Drain => {
+                affected.clear()
+            }
             FaultClass::OneWayPartition => affected.extend([cluster.id(self.peer)]),
             FaultClass::PowerLoss if self.duration >= DETECTION_DEADLINE => expected.must_be_down.clone_from(&affected),
             FaultClass::Kill

@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::netns_cluster::site::secret;
 use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
-use strowger_tests::rng::SeededRng;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{eventually, poll_until};
+use strowger_tests::rng::SeededRng;
 
 use super::TIMEOUT;
 
@@ -135,7 +135,8 @@ impl Load {
             servers: servers.to_vec(),
             target_calls: calls,
             rng: rng.split(),
-            caller_phones: ["1001", "1031", "1032"].map(|user| Phone::new(nth_phone_ip(2), user, &secret(user), CALLER_HZ)),
+            caller_phones: ["1001", "1031", "1032"]
+                .map(|user| Phone::new(nth_phone_ip(2), user, &secret(user), CALLER_HZ)),
             device,
             agents,
             next_number: 3_001,

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::cluster::node_number;
+use strowger_tests::netns_cluster::NetnsCluster;
 
 use super::faults::Expected;
 

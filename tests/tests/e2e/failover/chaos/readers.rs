@@ -10,8 +10,8 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::api::Api;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::rng::SeededRng;
 
 use super::TIMEOUT;
@@ -130,7 +130,8 @@ impl Readers {
     pub fn finish(self, cluster: &NetnsCluster) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
         let readers = self.threads.into_iter();
-        let mut readers: Vec<EventLog> = readers.map(|thread| thread.join().expect("reader thread does not panic")).collect();
+        let mut readers: Vec<EventLog> =
+            readers.map(|thread| thread.join().expect("reader thread does not panic")).collect();
         let furthest = readers.iter().filter_map(|received| received.events.last());
         let Some(furthest) = furthest.map(|last| last.0).max() else {
             return Summary { events: 0, connections: 0, failures: vec!["no reader received an event".to_owned()] };
@@ -151,7 +152,9 @@ impl Readers {
                 }
                 let (sent_count, received_count) = (sent.events.len(), received.events.len());
                 if sent_count != received_count {
-                    failures.push(format!("node {number} sends {sent_count} events, reader {reader} received {received_count}"));
+                    failures.push(format!(
+                        "node {number} sends {sent_count} events, reader {reader} received {received_count}"
+                    ));
                 }
             }
         }

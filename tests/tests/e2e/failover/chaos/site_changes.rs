@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::netns_cluster::site::{Site, passwords};
 use strowger_tests::netns_cluster::{NetnsCluster, service};
-use strowger_tests::rng::SeededRng;
 use strowger_tests::network::lock_full_load;
 use strowger_tests::poll::poll_until;
+use strowger_tests::rng::SeededRng;
 
 use super::checks::Checks;
 use super::load::Load;
-use super::{TIMEOUT, random_seed, env_var, site};
+use super::{TIMEOUT, env_var, random_seed, site};
 
 const CHANGES_PER_ROUND: usize = 25;
 /// The percentage of changes that are rollbacks.
@@ -71,7 +71,8 @@ fn apply_changes(cluster: &NetnsCluster, file: &Path, rng: &mut SeededRng, stats
         std::fs::write(file, new_site.text()).expect("writable temp directory");
         let before = version(cluster).expect("the site version");
         let rollback_to = before.saturating_sub(rng.between(2, MAX_ROLLBACK_DEPTH)).max(2);
-        let rollback_to = (rng.between(1, 100) <= ROLLBACK_PERCENT && rollback_to < before).then(|| rollback_to.to_string());
+        let rollback_to =
+            (rng.between(1, 100) <= ROLLBACK_PERCENT && rollback_to < before).then(|| rollback_to.to_string());
         let file = file.to_str().expect("plain ASCII");
         let started = Instant::now();
         let (code, _, err) = match &rollback_to {

@@ -24,7 +24,7 @@ use self::workload::{Audit, Traffic};
 use super::checks::Checks;
 use super::clients::Clients;
 use super::load::Load;
-use super::{random_seed, env_var, site};
+use super::{env_var, random_seed, site};
 use crate::backup::continuous::assert_success;
 use crate::conversation::sms::install;
 

@@ -11,7 +11,8 @@ impl Fixture {
     /// owner's media address, and retries after a 491, as phones do (RFC 3261 §14.1).
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.mode, FailoverMode::Reinvite) {
-            let reinvited = holder.wait(DEADLINE, |view| view.peer_audio.is_some_and(|address| address.ip() != self.victim_address.ip()));
+            let reinvited = holder
+                .wait(DEADLINE, |view| view.peer_audio.is_some_and(|address| address.ip() != self.victim_address.ip()));
             assert!(reinvited.is_some(), "no re-INVITE arrived: {:?}", holder.view());
         }
         let status = eventually(DEADLINE, "the new owner's re-INVITE has completed", || {

@@ -6,8 +6,8 @@ use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{CallSetup, CALLER_HZ, OTHER_HZ, Case, Fixture, noop};
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use super::{CALLER_HZ, CallSetup, Case, Fixture, OTHER_HZ, noop};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 use crate::media::mixes::{assert_mix_minus, assert_only_tones};
 
 /// The tone of a third party.
@@ -107,8 +107,13 @@ fn set_up_recording(fixture: &Fixture) -> CallSetup {
     auto_answer(&callee);
     let call = caller.call(fixture.victim_address, "4010");
     let callee_leg = callee.incoming(0, DEADLINE).expect("the callee rings");
-    let setup =
-        CallSetup { phones: vec![caller, callee], calls: vec![call, callee_leg], pending_request: None, callback: None, connected_at: None };
+    let setup = CallSetup {
+        phones: vec![caller, callee],
+        calls: vec![call, callee_leg],
+        pending_request: None,
+        callback: None,
+        connected_at: None,
+    };
     setup.assert_two_way_audio();
     wait_for_recording(fixture);
     setup

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use strowger_tests::netns_cluster::site::{Site, FailoverMode};
+use strowger_tests::netns_cluster::site::{FailoverMode, Site};
 use strowger_tests::netns_cluster::{floating, service};
 
 /// Each queue's number, its only agent, and that agent's extension.

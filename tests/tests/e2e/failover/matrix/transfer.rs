@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use super::{CallSetup, CALLER_HZ, OTHER_HZ, Case, Fixture, noop};
-use crate::failover::reinvite::{auto_answer, assert_tone};
+use super::{CALLER_HZ, CallSetup, Case, Fixture, OTHER_HZ, noop};
+use crate::failover::reinvite::{assert_tone, auto_answer};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::poll::DEADLINE;
 

@@ -3,8 +3,8 @@
 use std::fs;
 
 use strowger_tests::asterisk::Asterisk;
-use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::deb_package::DebPackage;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{pages, received, send, start};
 

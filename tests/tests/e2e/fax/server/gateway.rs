@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use strowger_media::fax::link::{self, MESSAGE_BYTES_MAX, Message as Link, T38};
 use strowger_media::fax::{Modem, Settings};
 use strowger_tests::g711;
-use strowger_tests::phone::message::{Message, audio_stream, audio_sdp, fax_sdp, fax_address, response_to, uri_of};
+use strowger_tests::phone::message::{Message, audio_sdp, audio_stream, fax_address, fax_sdp, response_to, uri_of};
 
 use super::modem::program;
 

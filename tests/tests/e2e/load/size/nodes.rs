@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use strowger_tests::cluster::Cluster;
 use strowger_tests::binaries::run;
+use strowger_tests::cluster::Cluster;
 use strowger_tests::usage;
 
 const NODES: [u64; 3] = [1, 2, 3];

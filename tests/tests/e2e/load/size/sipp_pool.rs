@@ -27,7 +27,12 @@ impl SippPool {
     /// Starts one SIPp per server. `make` receives the server's index and its share of `rate`.
     pub fn start(name: &'static str, servers: &[SocketAddr], rate: u32, make: impl Fn(u32, u32) -> Sipp) -> Self {
         let start_sipp = |node: u32| (make(node, node_range(rate, node).len() as u32).start(), 0);
-        Self { name, sipps: (0..servers.len() as u32).map(start_sipp).collect(), p99_ms: Vec::new(), started: Instant::now() }
+        Self {
+            name,
+            sipps: (0..servers.len() as u32).map(start_sipp).collect(),
+            p99_ms: Vec::new(),
+            started: Instant::now(),
+        }
     }
 
     /// Waits until this many calls have started, or progress stalls.

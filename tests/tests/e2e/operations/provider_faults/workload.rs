@@ -146,7 +146,8 @@ fn configure(directory: &Path, cells: &[Arc<Provider>]) -> Environment {
     let password = directory.join("password");
     fs::write(&password, "secret12").expect("writable");
     tone::write_wav(&directory.join("notice.wav"), GREETING_HZ, 60);
-    let address = |predicate: fn(&Kind) -> bool| cells.iter().find(|cell| predicate(cell.kind)).expect("a kind").kind.address();
+    let address =
+        |predicate: fn(&Kind) -> bool| cells.iter().find(|cell| predicate(cell.kind)).expect("a kind").kind.address();
     let settings = [
         ("MAIL__SERVER", format!("smtp://{}", address(|kind| kind.host == RELAY))),
         ("MAIL__FROM", "pbx@example.com".to_owned()),

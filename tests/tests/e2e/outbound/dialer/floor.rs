@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
+use strowger_tests::binaries;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 use strowger_tests::rtp::RtpPump;
 
 use super::{CARRIER, number, phone};
@@ -256,7 +256,8 @@ impl Floor {
         self.run("statement export acme bill.xlsx");
         let mut workbook =
             zip::ZipArchive::new(File::open(self.path("bill.xlsx")).expect("an export")).expect("a workbook");
-        let sheet = std::io::read_to_string(workbook.by_name("xl/worksheets/sheet1.xml").expect("a sheet")).expect("XML");
+        let sheet =
+            std::io::read_to_string(workbook.by_name("xl/worksheets/sheet1.xml").expect("a sheet")).expect("XML");
         assert!(sheet.contains(&format!("<v>{}</v>", hours.trim_end_matches('0'))), "{hours}: {sheet}");
         for text in [
             self.run("statement show acme"),

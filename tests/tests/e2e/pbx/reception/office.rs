@@ -6,11 +6,11 @@ use std::time::Duration;
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
+use strowger_tests::deb_package::DebPackage;
 use strowger_tests::phone::Login;
 use strowger_tests::phone::blf::BlfPhone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::tone;
-use strowger_tests::deb_package::DebPackage;
 
 const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
 const RINGBACK_HZ: u32 = 425;

@@ -50,8 +50,9 @@ fn gaps_closures_and_surges_do_not_distort_the_forecast() {
 
 #[test]
 fn holidays_are_forecast_from_past_holidays_or_as_closed() {
-    let file =
-        history(56, |start| office_volume(start).map(|calls| if start.date() == date(2026, 2, 10) { 40.0 } else { calls }));
+    let file = history(56, |start| {
+        office_volume(start).map(|calls| if start.date() == date(2026, 2, 10) { 40.0 } else { calls })
+    });
     for (holidays, calls) in [("2026-03-02", 0.0), ("2026-02-10,2026-03-02", 60.0)] {
         assert_calls(&run_offline(&format!("{FORECAST} --holidays {holidays}"), &file), "2026-03-02T10:00", calls);
     }
@@ -59,7 +60,8 @@ fn holidays_are_forecast_from_past_holidays_or_as_closed() {
 
 #[test]
 fn forecast_tracks_a_level_shift() {
-    let file = history(119, |start| office_volume(start).map(|calls| if start.month() >= 4 { 1.5 * calls } else { calls }));
+    let file =
+        history(119, |start| office_volume(start).map(|calls| if start.month() >= 4 { 1.5 * calls } else { calls }));
     assert_calls(&run_offline(FORECAST, &file), "2026-05-05T10:00", 150.0);
 }
 

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use serde_json::json;
+use strowger_tests::binaries;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 use super::{PASSWORD, WebClient, cli, invitation_secret, sso};
 

@@ -4,11 +4,11 @@ use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
+use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
-use super::{WebClient, cli, base_urls, invitation_secret, stdout};
+use super::{WebClient, base_urls, cli, invitation_secret, stdout};
 
 const ISSUER: &str = "http://127.0.0.99:9400";
 
@@ -38,7 +38,8 @@ pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
     let cluster = Cluster::sized_with_env(nodes, site, |dir| {
         let file = dir.join("oidc.secret");
         std::fs::write(&file, "s3:cr+et %\n").expect("a writable directory");
-        let settings = [("ISSUER", ISSUER), ("CLIENT_ID", "pbx"), ("CLIENT_SECRET_FILE", file.to_str().expect("UTF-8"))];
+        let settings =
+            [("ISSUER", ISSUER), ("CLIENT_ID", "pbx"), ("CLIENT_SECRET_FILE", file.to_str().expect("UTF-8"))];
         settings.map(|(key, value)| (format!("STROWGER__OIDC__{key}"), value.to_owned())).to_vec()
     });
     (cluster, module)

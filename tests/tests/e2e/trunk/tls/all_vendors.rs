@@ -10,7 +10,7 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::softphone::{SoftphoneConfig, Softphone, Softphones};
+use strowger_tests::softphone::{Softphone, SoftphoneConfig, Softphones};
 
 use super::{ASTERISK, KAMAILIO, Phones, with_trunks};
 use crate::desktop::shift::open_desktop;
@@ -213,15 +213,23 @@ fn parties(cluster: &Cluster, trunk_phones: Phones, softphones: &Softphones, bro
         let rows = cluster.any_api().list("/v1/registrations")?;
         (rows.len() == 4).then_some(())
     });
-    let party =
-        |name, number, hz, endpoint| Party { name, number, server: format!("{};transport=tls", server.ip()), hz, endpoint };
+    let party = |name, number, hz, endpoint| Party {
+        name,
+        number,
+        server: format!("{};transport=tls", server.ip()),
+        hz,
+        endpoint,
+    };
     [
         party("Chromium", "5001", 1_000, page),
         party("baresip", "5002", 520, Endpoint::Baresip(baresip)),
         party("linphone", "5003", 740, Endpoint::Softphone(linphone)),
         party("PJSIP", "5004", 880, Endpoint::Softphone(pjsip)),
         party("Asterisk", "2001", 440, Endpoint::Desk(trunk_phones.desk)),
-        Party { server: KAMAILIO.to_string(), ..party("Kamailio", "3001", 620, Endpoint::Baresip(trunk_phones.baresip)) },
+        Party {
+            server: KAMAILIO.to_string(),
+            ..party("Kamailio", "3001", 620, Endpoint::Baresip(trunk_phones.baresip))
+        },
     ]
 }
 

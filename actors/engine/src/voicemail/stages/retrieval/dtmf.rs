@@ -71,7 +71,8 @@ impl Engine {
         if retrieval.step == RetrievalStep::Playback {
             self.mark_voicemail_heard(&message);
         }
-        let advance = |retrieval: VoicemailRetrieval| VoicemailRetrieval { position: retrieval.position + 1, ..retrieval };
+        let advance =
+            |retrieval: VoicemailRetrieval| VoicemailRetrieval { position: retrieval.position + 1, ..retrieval };
         match (digit.map(DtmfDigit::as_char), retrieval.step) {
             (None, RetrievalStep::Envelope) | (Some('1'), _) => {
                 let retrieval = VoicemailRetrieval {

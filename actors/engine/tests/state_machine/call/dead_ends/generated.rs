@@ -22,7 +22,7 @@ use strowger_model::voicemail::prompts::VoicemailPrompt;
 
 use super::add_mailbox;
 use crate::harness::{World, site};
-use crate::ivr::menu::{answer_prompt, extension, flow, number, queue, audio_prompt};
+use crate::ivr::menu::{answer_prompt, audio_prompt, extension, flow, number, queue};
 use crate::pbx::transfer::{hang_up, refer};
 
 /// Default seed count; `STROWGER_SEEDS` overrides it.

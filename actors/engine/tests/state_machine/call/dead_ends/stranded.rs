@@ -10,7 +10,7 @@ use strowger_model::ivr::speech::CallFailure;
 use super::{add_mailbox, failure_announcement};
 use crate::call::join::attended_transfer;
 use crate::harness::{World, held, site};
-use crate::pbx::transfer::{hang_up, leg_audio, phones, refer, establish_call, transfer_status};
+use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfer_status};
 
 fn set_hold(world: &mut World, call: CallId, leg: LegId, is_held: bool) {
     world.observe(call, vec![held(leg, is_held)]);

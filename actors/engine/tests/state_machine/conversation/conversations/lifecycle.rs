@@ -245,8 +245,8 @@ fn merge_requires_the_same_customer_and_client() {
     beta.queues = ["sales".into()].into();
     configure(&mut world, site);
     add_ann(&mut world);
-    let [target, private, foreign] =
-        [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")].map(|(from, thread)| receive_mail(&mut world, from, thread));
+    let [target, private, foreign] = [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")]
+        .map(|(from, thread)| receive_mail(&mut world, from, thread));
     act(&mut world, foreign, "", Act::ToQueue("sales".into()));
     for (id, reason) in [(private, "addresses differ"), (foreign, "different clients")] {
         assert!(try_act(&mut world, id, "", Act::Merge(target)).is_err_and(|cause| cause.contains(reason)));

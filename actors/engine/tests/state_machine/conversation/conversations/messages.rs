@@ -186,7 +186,10 @@ fn retention_leaves_no_row_behind() {
     let mut world = staffed_world(&["amy"]);
     let message = mail_with_attachment(&mut world, "a@example.org");
     let id = receive(&mut world, message.clone());
-    assert!(try_commit(&mut world, Change::Receive(message)).is_err(), "the attachment already belongs to a conversation");
+    assert!(
+        try_commit(&mut world, Change::Receive(message)).is_err(),
+        "the attachment already belongs to a conversation"
+    );
     mail_with_attachment(&mut world, "never sent");
     receive(
         &mut world,

@@ -6,7 +6,7 @@ use strowger_model::site::ClientSpec;
 
 use super::*;
 use crate::crm::customers::{LEE, profile, put};
-use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
+use crate::crm::erasure::{assert_not_mentioned, erase_as_previewed};
 
 const ANNA: &str = "anna@example.org";
 const DEALER: &str = "dealer@example.org";

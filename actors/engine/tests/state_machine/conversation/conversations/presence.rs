@@ -56,8 +56,8 @@ fn assume_inbox_needs_no_connection() {
 #[test]
 fn disconnect_withdraws_only_chat_offers_without_penalty() {
     let mut world = staffed_world(&["amy"]);
-    let ids =
-        [(CHAT, "a"), (CHAT, "b"), (EMAIL, "c@example.org")].map(|(account, from)| customer_writes(&mut world, account, from));
+    let ids = [(CHAT, "a"), (CHAT, "b"), (EMAIL, "c@example.org")]
+        .map(|(account, from)| customer_writes(&mut world, account, from));
     act(&mut world, ids[0], "amy", Act::Accept);
     set_presence(&mut world, Participant::Agent("amy".into()), false);
     assert_eq!(ids.map(|id| status(&world, id)), ["active amy", "waiting nobody_at_work", "offered amy"]);

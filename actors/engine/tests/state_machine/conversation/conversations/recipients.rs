@@ -6,7 +6,7 @@ use strowger_model::conversation::{
 
 use super::*;
 use crate::crm::customers::{profile, put};
-use crate::crm::erasure::{erase_as_previewed, assert_not_mentioned};
+use crate::crm::erasure::{assert_not_mentioned, erase_as_previewed};
 
 const HELP: &str = "help@shop.example";
 const ANNA: &str = "anna@example.org";

@@ -78,7 +78,10 @@ fn vip_mail_is_offered_first_and_needs_no_phone() {
     world.sign_in("bob");
     let stored = world.replica.rows.scan(Table::Explanation, &ids[0].0.to_be_bytes(), None, 1);
     let explanation: RoutingExplanation = decode_row(&stored[0].1).expect("an explanation");
-    assert_eq!((&explanation.winners[0], &explanation.excluded[0]), (&"bob".into(), &("amy".into(), Exclusion::Capacity)));
+    assert_eq!(
+        (&explanation.winners[0], &explanation.excluded[0]),
+        (&"bob".into(), &("amy".into(), Exclusion::Capacity))
+    );
     let visitor = customer_writes(&mut world, CHAT, "lee@example.org");
     assert_eq!(row(&world, visitor).customer, None);
 }
@@ -186,7 +189,9 @@ fn conversations_survive_queue_and_account_removal() {
     act(&mut world, id, "", Act::ToQueue("extra".into()));
     configure(&mut world, site());
     assert_eq!(status(&world, id), "deferred no_queue");
-    assert!(try_act(&mut world, id, "", reply("hello")).is_err_and(|reason| reason.contains("sms:main is not in the site")));
+    assert!(
+        try_act(&mut world, id, "", reply("hello")).is_err_and(|reason| reason.contains("sms:main is not in the site"))
+    );
     configure(&mut world, with_accounts(site()));
     assert_eq!(status(&world, id), "offered amy");
 }

@@ -1,6 +1,6 @@
 //! Agent scripts on text channels.
 
-use super::{Act, CHAT, EMAIL, act, close, configure, row, staffed_world, try_act, with_accounts, customer_writes};
+use super::{Act, CHAT, EMAIL, act, close, configure, customer_writes, row, staffed_world, try_act, with_accounts};
 use crate::harness::site;
 
 fn answers(labels: &[&str]) -> Act {

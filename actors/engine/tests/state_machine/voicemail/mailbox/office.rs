@@ -250,7 +250,8 @@ fn next_agent_inherits_no_pin_or_greeting() {
 fn members_get_the_mwi_and_messages_of_a_shared_mailbox() {
     let mut world = World::with_site(site_with("1001", |spec| spec.members = ["1002".into(), "1003".into()].into()));
     let mwi = |world: &World| {
-        ["1001", "1002", "1003", "1004"].map(|extension| world.state(|state| state.mwi_counts(&(tenant(), extension.into())).new))
+        ["1001", "1002", "1003", "1004"]
+            .map(|extension| world.state(|state| state.mwi_counts(&(tenant(), extension.into())).new))
     };
     leave_message(&mut world, "1005", "*1001", 3_000);
     leave_message(&mut world, "1005", "*1002", 3_000);
@@ -283,7 +284,8 @@ fn silence_causes_no_message_email_callback_or_contact() {
             let recording = world.row(call).caller_recording().expect("recording").recording;
             enter_digits(&mut world, call, "#");
             let leg = world.caller_leg(call);
-            world.observe(call, vec![Observation::AudioStored { leg, recording, is_replicated: true, is_silent: true }]);
+            world
+                .observe(call, vec![Observation::AudioStored { leg, recording, is_replicated: true, is_silent: true }]);
             world.run();
             assert!(is_playing(&world, call, &VoicemailPrompt::Silent));
         }

@@ -63,7 +63,8 @@ fn site() -> Site {
         })
     };
     let mut site = Site { timezone: ZONE.to_owned(), ..strowger_kit::site::site() };
-    site.flows.insert("rate".into(), FlowSpec::new(vec![collect("score"), collect("nps"), FlowStep::Go(IvrTarget::HangUp)]));
+    site.flows
+        .insert("rate".into(), FlowSpec::new(vec![collect("score"), collect("nps"), FlowStep::Go(IvrTarget::HangUp)]));
     site.numbers.insert("4011".to_owned(), NumberSpec::new(Target::Script(Script::Flow("rate".into()))));
     for queue in site.queues.values_mut() {
         (queue.survey, queue.sl_ms, queue.short_abandon_ms) = (Some("rate".into()), 20_000, 5_000);

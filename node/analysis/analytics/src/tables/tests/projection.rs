@@ -124,7 +124,12 @@ fn a_closed_conversation_follows_a_merge_and_its_reversal() {
     let selected = |centre: &Centre| -> usize {
         let all = merged.iter().flat_map(|(key, _)| dependents(Table::Merged, key));
         all.map(|dependency| {
-            centre.query(&format!("SELECT 1 FROM {} WHERE {} = '{}'", dependency.table.name, dependency.column, dependency.value)).len()
+            centre
+                .query(&format!(
+                    "SELECT 1 FROM {} WHERE {} = '{}'",
+                    dependency.table.name, dependency.column, dependency.value
+                ))
+                .len()
         })
         .sum()
     };

@@ -88,7 +88,8 @@ impl User {
         // Hyphens separate the numbers, and `#` marks an external one.
         let list = integer(value("findmefollow_grplist").unwrap_or_default());
         let numbers = list.split(['-', '#', ',', ';', '\t', '\n']).map(str::trim).filter(|number| !number.is_empty());
-        let (own_numbers, numbers): (Vec<_>, Vec<_>) = numbers.map(str::to_owned).partition(|number| *number == self.extension);
+        let (own_numbers, numbers): (Vec<_>, Vec<_>) =
+            numbers.map(str::to_owned).partition(|number| *number == self.extension);
         if numbers.is_empty() {
             self.follow_me = Some(FollowMeColumns::default());
             return Ok(());

@@ -60,7 +60,8 @@ impl Scope<'_> {
             Some(owner) => client == Some(owner.as_str()),
             None => {
                 self.editor.queues.is_none()
-                    || self.owns_queue_of(campaign) && self.queue_client(campaign).is_none_or(|owner| Some(owner) == client)
+                    || self.owns_queue_of(campaign)
+                        && self.queue_client(campaign).is_none_or(|owner| Some(owner) == client)
             }
         }
     }

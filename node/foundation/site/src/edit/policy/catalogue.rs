@@ -63,8 +63,10 @@ impl Editor {
                 forbidden(&format!("change {} {name}", section.name))
             });
         }
-        let keys =
-            section.keys.iter().filter(|key| self.may_set(section.name, key.name) && !section.is_identity_key(key.name));
+        let keys = section
+            .keys
+            .iter()
+            .filter(|key| self.may_set(section.name, key.name) && !section.is_identity_key(key.name));
         let keys = keys.map(|key| {
             let mut names = match section.name {
                 "campaign" => scope.campaign_choices(key.name).unwrap_or_else(|| key.choices()),

@@ -84,9 +84,10 @@ impl<'e> Scope<'e> {
         match section {
             "queue" => queues.contains(&QueueName::from(name)),
             "agent" => site.agents.get(&AgentId::from(name)).is_some_and(|agent| covers(&agent.queues)),
-            "extension" => {
-                self.agents_by_extension.get(name).is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str())))
-            }
+            "extension" => self
+                .agents_by_extension
+                .get(name)
+                .is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str()))),
             "campaign" => {
                 self.objects.get(section).and_then(|all| all.get(name)).is_some_and(|values| self.owns_campaign(values))
             }

@@ -2,7 +2,7 @@
 
 use strowger_model::call::LegRole;
 
-use super::{Transition, agent_event, emit_application, dial_status, channels_not_in, set_variable};
+use super::{Transition, agent_event, channels_not_in, dial_status, emit_application, set_variable};
 use crate::ami::channel::{Channel, ChannelState, live_channels};
 use crate::ami::events::Events;
 use crate::ami::filter::Class;

@@ -20,11 +20,18 @@ impl Manager {
         let calls = self.session.calls();
         let channel = all_channels(&calls)
             .filter(|channel| {
-                channel.endpoint() == endpoint || channel.name().eq_ignore_ascii_case(target) || channel.unique_id() == target
+                channel.endpoint() == endpoint
+                    || channel.name().eq_ignore_ascii_case(target)
+                    || channel.unique_id() == target
             })
             .min_by_key(|channel| (!channel.leg.is_answered, bridged(channel.call).is_empty(), channel.is_holding()))
             .ok_or("No such channel")?;
-        let is_monitoring = channel.call.row.monitors.iter().any(|monitor| monitor.extension.as_str() == supervisor && monitor.since.is_some());
+        let is_monitoring = channel
+            .call
+            .row
+            .monitors
+            .iter()
+            .any(|monitor| monitor.extension.as_str() == supervisor && monitor.since.is_some());
         let call = channel.call.id.to_string();
         let action = Action::CallMonitor {
             call: call.clone(),

@@ -15,7 +15,8 @@ pub async fn callbacks(reader: Reader) -> JsonResult<Vec<api::Callback>> {
 
 pub async fn cancel(reader: Reader, Path(id): Path<String>) -> Result<Json<serde_json::Value>, ApiError> {
     let callback = parse_id("callback", &id)?;
-    let command = Command::Act { id: String::new(), tenant: reader.tenant(), action: Action::CancelCallback { callback } };
+    let command =
+        Command::Act { id: String::new(), tenant: reader.tenant(), action: Action::CancelCallback { callback } };
     idempotency::prepare_response(&serde_json::json!({ "id": id }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": id })))

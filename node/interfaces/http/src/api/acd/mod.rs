@@ -1,13 +1,13 @@
 //! ACD: agents, queues, callbacks and workforce planning.
 
 pub mod agents;
-pub mod supervisor_dashboard;
 pub mod callbacks;
-pub mod temporary_assignments;
 pub mod membership;
 pub mod outages;
 pub mod planning;
 pub mod queues;
+pub mod supervisor_dashboard;
+pub mod temporary_assignments;
 
 routes! {
     agent_list => agents::agents,

@@ -14,7 +14,10 @@ use strowger_service::security::principal::set_audit_target;
 
 use crate::limits;
 
-pub async fn start_temporary_assignment(reader: Reader, Body(assignment): Body<api::NewTemporaryAssignment>) -> Result<Json<api::Queue>, ApiError> {
+pub async fn start_temporary_assignment(
+    reader: Reader,
+    Body(assignment): Body<api::NewTemporaryAssignment>,
+) -> Result<Json<api::Queue>, ApiError> {
     let api::NewTemporaryAssignment { queue, agent, for_s } = assignment;
     if !(1..=limits::TEMPORARY_ASSIGNMENT_SECONDS_MAX).contains(&for_s) {
         return Err(ApiError::bad_request(format!("invalid loan duration of {for_s} s"), "use 1 second to 30 days"));
@@ -44,7 +47,12 @@ pub async fn end_temporary_assignment(
     set_temporary_assignment(&reader, &queue, &agent, None).await
 }
 
-async fn set_temporary_assignment(reader: &Reader, name: &str, agent: &str, for_ms: Option<u64>) -> Result<Json<api::Queue>, ApiError> {
+async fn set_temporary_assignment(
+    reader: &Reader,
+    name: &str,
+    agent: &str,
+    for_ms: Option<u64>,
+) -> Result<Json<api::Queue>, ApiError> {
     reader.permit_resources(std::iter::once(("queue", name)))?;
     if !reader.has_level(2) {
         let what = "agent loans require feature level 2, which is not active yet";

@@ -159,8 +159,9 @@ fn format_local(time: &str, zone: &TimeZone, format: &str) -> String {
 fn form(query: &Parameters, zone: &TimeZone, language: Language) -> Form {
     let t = translator(language);
     let value = |name: &str| query.get(name).map_or("", String::as_str);
-    let time =
-        |name: &str, label| Field::new("datetime-local", name, label, &format_local(value(name), zone, "%Y-%m-%dT%H:%M"));
+    let time = |name: &str, label| {
+        Field::new("datetime-local", name, label, &format_local(value(name), zone, "%Y-%m-%dT%H:%M"))
+    };
     let search = t("Number, customer, agent, queue or outcome", "号码、客户、坐席、技能组或服务小结");
     let mut fields = vec![
         Field::new("search", "search", search, value("search")),

@@ -5,11 +5,11 @@ pub mod cdrs;
 pub mod data;
 pub mod dial;
 pub mod dtmf;
+pub mod explain;
 pub mod history_page;
 pub mod ladder;
 pub mod live;
 pub mod transfer;
-pub mod explain;
 
 routes! {
     call_list => live::calls,

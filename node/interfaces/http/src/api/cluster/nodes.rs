@@ -108,7 +108,10 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> 
     }
 }
 
-pub async fn invite(Unscoped(context): Unscoped, Body(request): Body<Invite>) -> Result<Json<api::Invitation>, ApiError> {
+pub async fn invite(
+    Unscoped(context): Unscoped,
+    Body(request): Body<Invite>,
+) -> Result<Json<api::Invitation>, ApiError> {
     context.require_quorum().await?;
     let ttl = request.ttl_s.clamp(1, 7 * 24 * 3_600);
     match context.cluster.invite(request.node, Duration::from_secs(ttl)).await {

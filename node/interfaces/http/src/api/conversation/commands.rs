@@ -81,7 +81,11 @@ async fn execute(
 }
 
 /// Translates a command to its audit log verb and core action.
-fn translate_command(reader: &Reader, row: &ConversationRow, command: Command) -> Result<(&'static str, Action), ApiError> {
+fn translate_command(
+    reader: &Reader,
+    row: &ConversationRow,
+    command: Command,
+) -> Result<(&'static str, Action), ApiError> {
     Ok(match command {
         Command::Accept => ("accept", Action::Accept),
         Command::Script { script, answers } => {

@@ -57,7 +57,8 @@ pub async fn list(
     let (station, limit) = (non_blank(query.station), page_limit(query.limit).max(1));
     let page = reader.blocking(move |reader| {
         reader.appointments((after, period.end), limit, |appointment| {
-            state.is_none_or(|state| state == appointment.state) && station.as_ref().is_none_or(|name| *name == appointment.station)
+            state.is_none_or(|state| state == appointment.state)
+                && station.as_ref().is_none_or(|name| *name == appointment.station)
         })
     });
     page.await.map(Json)

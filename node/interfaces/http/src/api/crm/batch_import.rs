@@ -104,7 +104,12 @@ pub(crate) async fn import_batch(context: &NodeContext, upload: Upload) -> Resul
         let mut rows = validate(stored);
         // Commands are built in line order.
         rows.sort_by_key(|(line, _)| *line);
-        (new_dnc_numbers(stored, &tenant_id, &rows), warnings(&rows, &today), rejects(&rows), PendingRows::new(position, rows))
+        (
+            new_dnc_numbers(stored, &tenant_id, &rows),
+            warnings(&rows, &today),
+            rejects(&rows),
+            PendingRows::new(position, rows),
+        )
     });
     let (mut opt_outs, warnings, rejects, mut pending) = validation.await?;
     if !context.has_level(3) {
@@ -195,7 +200,8 @@ impl PendingRows {
         };
         let rejects = std::mem::take(&mut position.rejects).into_iter();
         let all = rejects.map(|reject| (reject.line, Err(reject.reason))).chain(rows);
-        let mut merged: Vec<_> = all.map(|(line, row)| (line, row.map_err(|reason| rejected_row(line, reason)))).collect();
+        let mut merged: Vec<_> =
+            all.map(|(line, row)| (line, row.map_err(|reason| rejected_row(line, reason)))).collect();
         merged.sort_by_key(|(line, _)| *line);
         let rows: Vec<Result<Row, RejectedRow>> = merged.into_iter().map(|(_, row)| row).collect();
         Self { offset: position.offset, position, rows: rows.into_iter().peekable(), is_started: false }

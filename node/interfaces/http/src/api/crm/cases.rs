@@ -14,8 +14,8 @@ use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_dialplan::phone;
 use strowger_model::command::CrmChange;
 use strowger_model::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget, CountBy, UNASSIGNED,
-    NewCase, SORT_KEY_BYTES, SlaDuration,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget, CountBy, NewCase,
+    SORT_KEY_BYTES, SlaDuration, UNASSIGNED,
 };
 use strowger_model::crm::{Case, CaseSpec, HistorySubject};
 use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, KindName};

@@ -12,7 +12,7 @@ use strowger_api as api;
 use strowger_formats::table::CellFormat;
 use strowger_model::call::Disposition;
 use strowger_model::crm::facts::CONTACT;
-use strowger_model::crm::{Channel, Direction, Interaction, HistoricalContact, keys};
+use strowger_model::crm::{Channel, Direction, HistoricalContact, Interaction, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CustomerId, InteractionId, TenantId};
 use strowger_model::limits as core_limits;
@@ -194,7 +194,8 @@ fn diff_contact(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String
         let mut all = page.iter().filter_map(|(_, row)| decode_row::<Interaction>(row));
         all.find(|existing| existing.id == contact.id)
     });
-    let historical = HistoricalContact { moved_from: existing.map(|existing| existing.at).filter(|at| *at != contact.at), contact };
+    let historical =
+        HistoricalContact { moved_from: existing.map(|existing| existing.at).filter(|at| *at != contact.at), contact };
     historical.check()?;
     Ok(Row::Contact(Box::new(historical)))
 }

@@ -17,8 +17,8 @@ use strowger_model::crm::{Customer, ImportRow, Profile, RejectedRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::CustomerId;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::{outcome_unknown, wait_stored};
 use strowger_service::crm::customers::{
     CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose, read_blocking,
@@ -87,7 +87,8 @@ async fn write(
     let (tenant, _) = tenant_and_site(context)?;
     let dnc_input = (tenant.clone(), profile.clone());
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
-    let new_dnc_numbers = read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &dnc_input.0, &dnc_input.1));
+    let new_dnc_numbers =
+        read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &dnc_input.0, &dnc_input.1));
     for change in do_not_call::global_list_changes(&new_dnc_numbers.await?, do_not_call::FLAGGED) {
         propose(context, None, change).await?;
     }

@@ -33,8 +33,8 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_model::security::access::Role;
 use strowger_model::site::Site;
-use strowger_platform::tombstones::TombstoneKey;
 use strowger_platform::operator_error::{OperatorError, code};
+use strowger_platform::tombstones::TombstoneKey;
 use strowger_service::commit::{audit_request, unexpected_reply, wait_applied};
 use strowger_service::crm::customers::{invalid_body, non_blank, read_blocking, tenant_and_site};
 use strowger_service::error::{ApiError, Body};
@@ -232,7 +232,8 @@ async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<
         let calls =
             state.calls.values().filter(|call| call.tenant == subject.tenant && subject.person.is_in_call(call));
         let callbacks = state.callbacks.values().filter(|row| scanner.owns(rows, &CALLBACK, row));
-        let unheard = state.messages.values().filter(|row| row.played_at.is_none() && scanner.owns(rows, &VOICEMAIL, row));
+        let unheard =
+            state.messages.values().filter(|row| row.played_at.is_none() && scanner.owns(rows, &VOICEMAIL, row));
         let conversations = state.conversations.values().filter(|row| scanner.owns(rows, &CONVERSATION, row));
         calls
             .map(|call| format!("{} is in progress", call.id))
@@ -271,8 +272,12 @@ pub async fn erase(
         let receipt = receipts.into_iter().find(|erasure| erasure.id == id);
         return receipt.map(Json).ok_or_else(|| ApiError::not_found(format!("erasure {id}")));
     }
-    let query =
-        PersonQuery { customer: request.customer, number: request.number, unlinked: request.unlinked, client: request.client };
+    let query = PersonQuery {
+        customer: request.customer,
+        number: request.number,
+        unlinked: request.unlinked,
+        client: request.client,
+    };
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find_subject(&context, query, is_scoped).await?);
     // The audit log records the erasure, but not its subject.
@@ -294,7 +299,11 @@ pub async fn erase(
 }
 
 /// Proposes the erasure of a person.
-async fn start_erasure(context: &NodeContext, subject: &Subject, actions: Vec<ManualAction>) -> Result<ErasureId, ApiError> {
+async fn start_erasure(
+    context: &NodeContext,
+    subject: &Subject,
+    actions: Vec<ManualAction>,
+) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
     let existing_key = context.vault.tombstone_key(&*context.cluster.rows(), tenant);
     let (key, sealed) = match existing_key {

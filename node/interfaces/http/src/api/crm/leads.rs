@@ -90,7 +90,9 @@ pub(crate) async fn save_lead(
     });
     let input: BTreeMap<String, String> = input.collect();
     let (task_site, task_call) = (Arc::clone(&site), writable_call.clone());
-    let normalised = reader.blocking(move |reader| normalise_lead_fields(&task_site, &reader.mask, &reader.lead_fields(&task_site, &task_call), input));
+    let normalised = reader.blocking(move |reader| {
+        normalise_lead_fields(&task_site, &reader.mask, &reader.lead_fields(&task_site, &task_call), input)
+    });
     let fields = normalised.await?.map_err(invalid_body)?;
     if let Some(owner) = fields.get(OWNER) {
         reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
@@ -102,7 +104,8 @@ pub(crate) async fn save_lead(
     // Wait for the write, so that the next desktop poll on this node sees it.
     let is_stored = move |reader: &Reader| {
         let current = reader.lead_fields(&site, &writable_call);
-        let is_current = |(name, text): (&String, &String)| current.get(name).map_or("", String::as_str) == text.as_str();
+        let is_current =
+            |(name, text): (&String, &String)| current.get(name).map_or("", String::as_str) == text.as_str();
         let is_done = fields.iter().all(is_current) || is_cleared && !current.contains_key(NEXT);
         is_done.then_some(())
     };

@@ -139,7 +139,11 @@ fn preview(rows: &dyn RowsRead, site: &Site, from: &Customer, into: &Customer) -
         u64::try_from(page.len()).unwrap_or(u64::MAX)
     };
     let field_conflicts = conflicts.into_iter();
-    let field_conflicts = field_conflicts.map(|MergeFieldConflict { name, kept, discarded }| api::MergeConflict { name, retained: kept, discarded });
+    let field_conflicts = field_conflicts.map(|MergeFieldConflict { name, kept, discarded }| api::MergeConflict {
+        name,
+        retained: kept,
+        discarded,
+    });
     Ok(api::CustomerMerge {
         customer: id.as_str().into(),
         into: into.profile.id.to_string(),

@@ -22,8 +22,8 @@ use strowger_model::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
+use strowger_platform::operator_error::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
     invalid_body, non_blank, page_limit, propose, read_blocking, resolve_client, resolve_customer, tenant_and_site,
@@ -41,8 +41,9 @@ use crate::api::call::cdrs::{parse_range, parse_time};
 pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     let site = reader.site()?;
     let kinds = site.kinds();
-    let kinds =
-        kinds.iter().map(|(name, kind)| strowger_site::record_kind::to_api_kind(name.as_str(), &kind.title, &kind.fields));
+    let kinds = kinds
+        .iter()
+        .map(|(name, kind)| strowger_site::record_kind::to_api_kind(name.as_str(), &kind.title, &kind.fields));
     let all = std::iter::once(strowger_site::record_kind::customer_kind(&site)).chain(kinds);
     Ok(Json(all.collect()))
 }
@@ -182,7 +183,12 @@ pub async fn create(
     Body(request): Body<api::RecordRequest>,
 ) -> Result<Json<api::Record>, ApiError> {
     let (_, site, kind) = resolve_kind(context.site()?, &kind)?;
-    let input = RecordInput { id: RecordId::from(""), customer: request.customer, client: request.client, fields: request.fields };
+    let input = RecordInput {
+        id: RecordId::from(""),
+        customer: request.customer,
+        client: request.client,
+        fields: request.fields,
+    };
     let write_options = (request.command, Some(0));
     store(&context, (site, kind), write_options, input, None).await
 }
@@ -218,8 +224,12 @@ pub async fn patch(
     fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut fields);
     let customer = || old.customer.as_ref().map(ToString::to_string);
     let client = || old.client.as_ref().map(ToString::to_string);
-    let input =
-        RecordInput { id, customer: request.customer.or_else(customer), client: request.client.or_else(client), fields };
+    let input = RecordInput {
+        id,
+        customer: request.customer.or_else(customer),
+        client: request.client.or_else(client),
+        fields,
+    };
     // Without a version check, a concurrent change since this read would be silently overwritten.
     let write_options = (request.command, Some(request.version.unwrap_or(found.version)));
     store(&context, (site, kind), write_options, input, Some(old)).await

@@ -257,7 +257,8 @@ impl Search {
             reasons.push(format!("{} {}: within top_percent", spec.by, value.display()));
         }
         let profile = &facts.customer.profile;
-        let mut segment_match = api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), explanation: reasons };
+        let mut segment_match =
+            api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), explanation: reasons };
         if self.mask.redacts_names() {
             // The explanation contains customer data.
             HIDDEN.clone_into(&mut segment_match.name);

@@ -40,9 +40,10 @@ pub async fn load(
     let site = context.level_2_site("synthetic history")?;
     let recordings: Vec<RecordingId> = day.calls.iter().filter_map(SyntheticCall::recording_id).collect();
     let (calls, is_last) = (day.calls.len(), day.is_last);
-    let fits = calls + day.staffing.len() + day.cases.len() + day.leads.len() + day.states.len() + day.interval_counters.len()
-        <= ROWS_MAX
-        && recordings.len() <= RECORDINGS_MAX;
+    let fits =
+        calls + day.staffing.len() + day.cases.len() + day.leads.len() + day.states.len() + day.interval_counters.len()
+            <= ROWS_MAX
+            && recordings.len() <= RECORDINGS_MAX;
     let audio = STANDARD.decode(audio).ok().filter(|_| fits).ok_or_else(|| {
         ApiError::bad_request(
             "invalid or oversized history",

@@ -56,7 +56,12 @@ pub(crate) async fn execute(
 
 /// Sets a key field of the call's customer. Agents may also set the name if the customer was created during this call
 /// or has none; all other fields are read-only to them.
-async fn set_key_field(reader: &Reader, id: String, call: CallId, (field, value): (String, String)) -> Result<(), ApiError> {
+async fn set_key_field(
+    reader: &Reader,
+    id: String,
+    call: CallId,
+    (field, value): (String, String),
+) -> Result<(), ApiError> {
     let writable_call = reader.writable_call(call)?;
     let Some(customer) = &writable_call.customer else {
         return create_for_unknown_caller(reader, id, call, (field.as_str(), value)).await;
@@ -75,7 +80,9 @@ async fn set_key_field(reader: &Reader, id: String, call: CallId, (field, value)
     let unscoped = Unscoped(Bypass::from_reader(reader));
     let _ = customers::patch(unscoped, Path(customer.to_string()), Body(change)).await?;
     // If the value was unchanged, nothing was written, so record it as confirmed instead.
-    let unconfirmed = reader.customer_of(&writable_call).map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
+    let unconfirmed = reader
+        .customer_of(&writable_call)
+        .map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
     match unconfirmed.is_some_and(|unconfirmed| unconfirmed.iter().any(|spec| spec.name == field)) {
         true => confirm(reader, None, writable_call, field).await,
         false => Ok(()),
@@ -101,7 +108,12 @@ async fn confirm(reader: &Reader, id: Option<String>, call: WritableCall, field:
 }
 
 /// Creates a customer for a call's unknown party, from the name that the agent enters.
-async fn create_for_unknown_caller(reader: &Reader, id: String, call: CallId, (field, value): (&str, String)) -> Result<(), ApiError> {
+async fn create_for_unknown_caller(
+    reader: &Reader,
+    id: String,
+    call: CallId,
+    (field, value): (&str, String),
+) -> Result<(), ApiError> {
     let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
     let number = row.and_then(|row| unknown_caller(&site, &row));
     let number = number.filter(|_| field == NAME).ok_or_else(|| {

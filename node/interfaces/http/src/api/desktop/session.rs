@@ -69,7 +69,11 @@ fn prepare_note(reader: &Reader, call: CallId, note: Option<String>) -> Result<O
     }
 }
 
-async fn submit_wrap_up(reader: &Reader, (id, tenant): (String, TenantId), action: api::Action) -> Result<(), ApiError> {
+async fn submit_wrap_up(
+    reader: &Reader,
+    (id, tenant): (String, TenantId),
+    action: api::Action,
+) -> Result<(), ApiError> {
     let api::Action::SubmitWrapUp { call, outcome, note, offer, case, next, done, draft } = action else {
         return Ok(());
     };
@@ -127,7 +131,11 @@ async fn save_draft(reader: &Reader, (id, tenant): (String, TenantId), draft: Wr
 }
 
 /// Restores masked numbers in a case request from the agent's saved draft.
-fn unmask_case_request(reader: &Reader, call: CallId, mut request: api::CaseRequest) -> Result<api::CaseRequest, ApiError> {
+fn unmask_case_request(
+    reader: &Reader,
+    call: CallId,
+    mut request: api::CaseRequest,
+) -> Result<api::CaseRequest, ApiError> {
     let mask = &reader.mask;
     let agent = reader.own_agent().filter(|_| !mask.shows_numbers());
     let draft = agent.and_then(|row| view::desktop::desk_draft(&row));
@@ -160,7 +168,12 @@ fn parse_offer_result(result: &str) -> Result<OfferResult, ApiError> {
 }
 
 /// Records the customer's response to the offer in the screen pop.
-async fn record_offer_result(reader: &Reader, (id, tenant): (String, TenantId), call: String, result: &str) -> Result<(), ApiError> {
+async fn record_offer_result(
+    reader: &Reader,
+    (id, tenant): (String, TenantId),
+    call: String,
+    result: &str,
+) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     let result = parse_offer_result(result)?;
     reader.permit_call_write(call)?;
@@ -178,7 +191,8 @@ async fn record_script_answers(
 ) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
-    let action = Action::AgentScript { call, agent: reader.agent(), answers: reader.unmask_answers(&script, answers), script };
+    let action =
+        Action::AgentScript { call, agent: reader.agent(), answers: reader.unmask_answers(&script, answers), script };
     let command = Command::Act { id, tenant, action };
     reader.commit(&command).await.map(drop)
 }

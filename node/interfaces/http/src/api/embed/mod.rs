@@ -14,7 +14,8 @@ use strowger_service::reader::{ApiState, Bypass};
 use super::pages;
 
 /// Plain text without a framing policy, so that the integrator can read it inside the frame.
-const EMBED_DENIED: &str = "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
+const EMBED_DENIED: &str =
+    "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
 
 #[derive(Deserialize)]
 struct FrameQuery {

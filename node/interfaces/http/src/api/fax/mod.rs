@@ -49,7 +49,9 @@ pub async fn list(reader: Reader, Query(page): Query<FaxQuery>) -> Result<Json<V
         "from": page.from, "to": page.to });
     let filter = serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
     let Json(found) = lists::list(reader.clone(), Query(filter)).await?;
-    reader.blocking(move |reader| Json(found.into_iter().filter_map(|conversation| view(reader, conversation)).collect())).await
+    reader
+        .blocking(move |reader| Json(found.into_iter().filter_map(|conversation| view(reader, conversation)).collect()))
+        .await
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, ApiError> {
@@ -82,8 +84,10 @@ pub async fn send(reader: Reader, Query(envelope): Query<FaxEnvelope>, body: Bod
 /// A line without a queue is usable only by unscoped tokens.
 fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
     let in_scope = |queue: &QueueName| reader.serves_queue(site, queue);
-    let usable =
-        site.faxes.iter().filter(|(_, spec)| reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(in_scope));
+    let usable = site
+        .faxes
+        .iter()
+        .filter(|(_, spec)| reader.scope.is_unrestricted() || spec.queue.as_ref().is_some_and(in_scope));
     usable.map(|(name, _)| name.as_str()).collect()
 }
 

@@ -55,7 +55,8 @@ pub async fn flow(Unscoped(context): Unscoped, Query(query): Query<FlowTestQuery
         let open = names.filter(|name| hours.is_open(&state, &site, name));
         open.cloned().collect()
     };
-    let caller = SimulatedCaller { data: Default::default(), number: query.from, keys: digits, is_silent: query.silent, bot };
+    let caller =
+        SimulatedCaller { data: Default::default(), number: query.from, keys: digits, is_silent: query.silent, bot };
     let resolver = lookups::dry_run_resolver(&context, &site.tenant);
     let simulation = tokio::task::spawn_blocking(move || {
         let is_open = |name: &HoursName| open.contains(name);

@@ -93,7 +93,10 @@ pub(super) fn evict_over_quota(
 
 /// Evicts the oldest lowest-rank connection of the address that has the most of them, provided that is more than the
 /// new connection's address holds (`source_count`).
-pub(super) fn evict_lowest_rank(by_source: &mut HashMap<IpAddr, Connections>, source_count: usize) -> Option<OwnedSemaphorePermit> {
+pub(super) fn evict_lowest_rank(
+    by_source: &mut HashMap<IpAddr, Connections>,
+    source_count: usize,
+) -> Option<OwnedSemaphorePermit> {
     let all = by_source.values().flat_map(BTreeMap::values);
     let lowest = all.map(|entry| entry.auth.rank()).min()?;
     if lowest >= ConnectionAuth::PROTECTED {

@@ -44,8 +44,9 @@ pub async fn rebuild(
         .ok_or_else(|| ApiError::not_found(format!("node {name}")))?;
     audit_request(&context).await?;
     let response = context.analytics.request(node, request, REBUILD_TIMEOUT).await;
-    let mut copies = response
-        .map_err(|reason| ApiError::new(code::REFUSED, format!("{node}: {reason}"), "check `strowger reporting status`"))?;
+    let mut copies = response.map_err(|reason| {
+        ApiError::new(code::REFUSED, format!("{node}: {reason}"), "check `strowger reporting status`")
+    })?;
     copies.retain(|copy| copy.database == database);
     Ok(Json(copies))
 }

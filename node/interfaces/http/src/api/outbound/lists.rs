@@ -37,7 +37,11 @@ pub async fn show(reader: Reader, Path(path): Path<(String, String)>) -> ListRes
     Ok(Json(view::list(&find(&reader, &path)?, reader.now())))
 }
 
-pub async fn set(reader: Reader, Path(path): Path<(String, String)>, Body(edit): Body<api::LeadListEdit>) -> ListResult {
+pub async fn set(
+    reader: Reader,
+    Path(path): Path<(String, String)>,
+    Body(edit): Body<api::LeadListEdit>,
+) -> ListResult {
     let list = find(&reader, &path)?;
     change(&reader, list, ListChange::Set(settings(&reader, &edit)?)).await
 }

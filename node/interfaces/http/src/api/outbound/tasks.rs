@@ -163,7 +163,9 @@ pub async fn list_dnc(
 }
 
 fn parse_dnc_entry(reader: &Reader, text: &str) -> Result<E164, ApiError> {
-    parse_number(&reader.site()?.numbering, text).or_else(|reason| address_key(text).ok_or(reason)).map_err(invalid_body)
+    parse_number(&reader.site()?.numbering, text)
+        .or_else(|reason| address_key(text).ok_or(reason))
+        .map_err(invalid_body)
 }
 
 pub async fn add_dnc(

@@ -32,7 +32,8 @@ pub async fn add(
     if patterns.is_empty() {
         return Err(ApiError::bad_request("`callers` is empty", "give at least one caller"));
     }
-    if new.reason.as_ref().is_some_and(|text| text.chars().count() > LABEL_CHARS_MAX || text.contains(char::is_control)) {
+    if new.reason.as_ref().is_some_and(|text| text.chars().count() > LABEL_CHARS_MAX || text.contains(char::is_control))
+    {
         return Err(ApiError::bad_request(
             "invalid reason",
             &format!("use one line of at most {LABEL_CHARS_MAX} characters"),

@@ -116,7 +116,11 @@ async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, Fo
 }
 
 /// Parses the import from a CSV or JSON body.
-fn parse_import(headers: &HeaderMap, request: ExtensionImportQuery, body: &[u8]) -> Result<api::ExtensionImport, ApiError> {
+fn parse_import(
+    headers: &HeaderMap,
+    request: ExtensionImportQuery,
+    body: &[u8],
+) -> Result<api::ExtensionImport, ApiError> {
     match as_csv(headers, body)? {
         Some(text) => Ok(api::ExtensionImport {
             file: request.file.unwrap_or_else(|| "extensions.csv".to_owned()),

@@ -36,7 +36,8 @@ pub async fn extension_trace(
     Path(number): Path<String>,
 ) -> Result<Json<api::SipTrace>, ApiError> {
     let peers = phone_addresses(&context, Extension::from(number.as_str()));
-    let trace = trace(&context, Some(phone_trace_key(&escape_user(&number))), peers.as_deref().unwrap_or_default()).await;
+    let trace =
+        trace(&context, Some(phone_trace_key(&escape_user(&number))), peers.as_deref().unwrap_or_default()).await;
     // A phone with a mistyped extension has a trace too.
     if peers.is_none() && trace.steps.is_empty() {
         return Err(ApiError::not_found(format!("extension {number}")));
@@ -63,8 +64,9 @@ async fn trace(context: &NodeContext, register: Option<String>, peers: &[SocketA
     }
     let mut steps = Vec::new();
     for nodes in [register, options] {
-        let all =
-            nodes.into_iter().flat_map(|(node, messages)| messages.into_iter().map(move |traced_message| message_step(node, traced_message)));
+        let all = nodes.into_iter().flat_map(|(node, messages)| {
+            messages.into_iter().map(move |traced_message| message_step(node, traced_message))
+        });
         let mut all: Vec<_> = all.collect();
         all.sort_by_key(|(at, _)| *at);
         steps.extend(all.split_off(all.len().saturating_sub(MESSAGES_MAX)));

@@ -65,7 +65,8 @@ pub async fn list_reviews(
     let state = listing.state.as_deref().map(parse_state).transpose()?;
     let contact = listing.contact.as_deref().map(|text| find_contact(&reader, text)).transpose()?;
     let after = listing.after.as_deref().map(str::parse::<ReviewId>).transpose();
-    let after = after.map_err(|error| ApiError::bad_request(error.to_string(), "use the last id of the previous page"))?;
+    let after =
+        after.map_err(|error| ApiError::bad_request(error.to_string(), "use the last id of the previous page"))?;
     let limit = page_limit(listing.limit);
     let requested_agent = selection.agent.as_deref().map(AgentId::from);
     let agent = reader.agent().or(requested_agent);

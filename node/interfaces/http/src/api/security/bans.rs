@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use strowger_api as api;
 use strowger_model::command::{Command, Rejection};
 use strowger_model::ids::NodeId;
-use strowger_model::limits::{MANUAL_BAN_MAX_MS, BAN_REASON_BYTES, DAY_MS};
+use strowger_model::limits::{BAN_REASON_BYTES, DAY_MS, MANUAL_BAN_MAX_MS};
 use strowger_model::security::ban::{BanRow, NewBan, banned_network, source_of};
 use strowger_service::commit::wait_applied;
 use strowger_service::error::{ApiError, Body};

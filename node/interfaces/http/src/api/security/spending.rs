@@ -17,6 +17,7 @@ pub async fn show(Unscoped(context): Unscoped, Path(name): Path<String>) -> Resu
     let payer = name.parse::<Payer>().map_err(|_| not_found())?;
     let now = context.now();
     let state = context.state.read();
-    let report = tenant(&state).and_then(|tenant_id| view::security::limits::limit_report(&state, &tenant_id, payer, now));
+    let report =
+        tenant(&state).and_then(|tenant_id| view::security::limits::limit_report(&state, &tenant_id, payer, now));
     report.map(Json).ok_or_else(not_found)
 }

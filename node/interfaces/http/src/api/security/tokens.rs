@@ -22,7 +22,10 @@ use tokio::time::sleep;
 
 use crate::limits;
 
-pub async fn create(reader: Reader, Body(mut request): Body<api::TokenRequest>) -> Result<Json<api::NewToken>, ApiError> {
+pub async fn create(
+    reader: Reader,
+    Body(mut request): Body<api::TokenRequest>,
+) -> Result<Json<api::NewToken>, ApiError> {
     let ttl_ms = lifetime_ms(request.days)?;
     if let Some(agent) = request.agent.as_ref().filter(|_| request.name.is_empty()) {
         request.name = reader.default_token_name(agent);

@@ -154,8 +154,13 @@ async fn try_edit(context: &Arc<NodeContext>, row: &SiteRow, request: &api::Site
     // Fail early on a lost race, to keep it out of the log.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
     let skill_gaps = missing_skill_warnings(&row.site, &parsed.site);
-    let submission =
-        SiteSubmission { file: FILE.to_owned(), base: row.version, dry_run: request.dry_run, missing_secrets, is_edit: true };
+    let submission = SiteSubmission {
+        file: FILE.to_owned(),
+        base: row.version,
+        dry_run: request.dry_run,
+        missing_secrets,
+        is_edit: true,
+    };
     let Json(mut change) = versions::submit(context, parsed, submission).await?;
     let existing = warnings(&row.site);
     change.warnings.retain(|warning| !existing.contains(warning));
@@ -186,7 +191,10 @@ fn missing_skill_warnings(old: &Site, new: &Site) -> Vec<String> {
 
 /// Replaces the line number in the generated text, which the author never saw, with the section and key at that line.
 fn relocate_error(mut error: OperatorError, text: &str, is_client: bool) -> OperatorError {
-    let line = error.location.take().and_then(|location| location.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
+    let line = error
+        .location
+        .take()
+        .and_then(|location| location.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
     let lines: Vec<&str> = text.lines().take(line.unwrap_or(0)).map(str::trim).collect();
     let section = lines.iter().rev().find_map(|line| line.strip_prefix('[')?.trim_start_matches('[').split(']').next());
     let key = lines.last().and_then(|line| line.split_once('=')).map(|(key, _)| key.trim_matches(['{', ' ']));

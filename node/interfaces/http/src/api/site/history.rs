@@ -116,7 +116,8 @@ impl History<'_> {
     /// The token's scope in an earlier version, without the names that had another owner then.
     fn editor_at(&self, row: &SiteRow) -> Option<Editor> {
         let is_same = |kind: NameKind, name: &str| {
-            row.ownership_history.period_at(kind, name, u64::MAX) == self.active.ownership_history.period_at(kind, name, u64::MAX)
+            row.ownership_history.period_at(kind, name, u64::MAX)
+                == self.active.ownership_history.period_at(kind, name, u64::MAX)
         };
         let mut editor = self.editor.clone();
         if let Some(queues) = &mut editor.queues {

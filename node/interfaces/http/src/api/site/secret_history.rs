@@ -15,8 +15,8 @@ use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;
-use strowger_site::stored_files::SecretOwner;
 use strowger_site::range;
+use strowger_site::stored_files::SecretOwner;
 
 use super::versions::SealedSecret;
 
@@ -80,9 +80,16 @@ pub(super) fn changed_between(context: &NodeContext, old: &SiteRow, new: &SiteRo
     let mut changed = &secret_names(&old.site) & &secret_names(&new.site);
     changed.retain(|name| match (before.get(name), after.get(name)) {
         (None, None) => false,
-        (Some((archived, sealed)), None) | (None, Some((archived, sealed))) => !store.matches_active(name, archived, sealed),
+        (Some((archived, sealed)), None) | (None, Some((archived, sealed))) => {
+            !store.matches_active(name, archived, sealed)
+        }
         (Some(first), Some(second)) => {
-            first != second && !store.vault.has_same_plaintext(store.tenant, (&first.0, first.1.as_slice()), (&second.0, second.1.as_slice()))
+            first != second
+                && !store.vault.has_same_plaintext(
+                    store.tenant,
+                    (&first.0, first.1.as_slice()),
+                    (&second.0, second.1.as_slice()),
+                )
         }
     });
     describe(changed.iter())

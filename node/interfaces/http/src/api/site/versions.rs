@@ -55,7 +55,8 @@ pub async fn upload(
     let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
     let synthesizer = site_synthesizer(&context);
-    let parse_task = task::spawn_blocking(move || at_low_priority(move || parse_upload(&upload, &imported, &synthesizer)));
+    let parse_task =
+        task::spawn_blocking(move || at_low_priority(move || parse_upload(&upload, &imported, &synthesizer)));
     let parsed = parse_task.await??;
     submit(&context, parsed, SiteSubmission { file, base, dry_run, missing_secrets, is_edit: false }).await
 }
@@ -111,8 +112,11 @@ pub(crate) async fn submit(
     plan.add_phone_changes(context, &parsed.site);
     plan.add_voicemail_warning(context, &parsed.site);
     plan.warnings.extend(super::handovers::check(context, &parsed.site, base, None).await?);
-    let fresh =
-        if !is_edit && matches_previous_version(context, &parsed, base) { Vec::new() } else { fresh_passwords(context, &mut parsed) };
+    let fresh = if !is_edit && matches_previous_version(context, &parsed, base) {
+        Vec::new()
+    } else {
+        fresh_passwords(context, &mut parsed)
+    };
     let (secrets, mut generated) = seal_secrets(context, &parsed);
     generated.extend(fresh);
     plan.add_password_changes(context, &parsed, &secrets);
@@ -337,7 +341,9 @@ pub(crate) fn seal_secrets(context: &NodeContext, parsed: &ParsedSite) -> Sealed
     let stored_credentials = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
     let mut secrets = Vec::new();
     for (extension, password) in &parsed.passwords {
-        if stored_credentials(extension).as_deref() != Some(&Credentials::from_password(extension.as_str(), realm, password)) {
+        if stored_credentials(extension).as_deref()
+            != Some(&Credentials::from_password(extension.as_str(), realm, password))
+        {
             let sealed = context.vault.seal_credentials(tenant, extension, realm, password);
             secrets.push((extension.clone(), sealed));
         }
@@ -370,7 +376,10 @@ pub(crate) fn seal_secrets(context: &NodeContext, parsed: &ParsedSite) -> Sealed
             secrets.push((webhook_secret(webhook), sealed));
         }
     }
-    let missing = parsed.generated.iter().filter(|extension| stored_credentials(extension).is_none_or(|credentials| credentials.realm != realm));
+    let missing = parsed
+        .generated
+        .iter()
+        .filter(|extension| stored_credentials(extension).is_none_or(|credentials| credentials.realm != realm));
     let mut generated = Vec::new();
     for extension in missing {
         let password = generate_password();

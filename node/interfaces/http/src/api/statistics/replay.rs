@@ -12,7 +12,8 @@ use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-const TIME_FORMAT_HINT: &str = "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
+const TIME_FORMAT_HINT: &str =
+    "use a past time such as 14:30, \"yesterday 14:30:15\", \"2026-03-01 14:30\" or \"10m ago\"";
 
 pub async fn show(reader: Reader, Query(query): Query<ReplayQuery>) -> Result<Json<Replay>, ApiError> {
     let (now, zone) = (reader.now(), reader.zone());

@@ -13,10 +13,10 @@ use strowger_background::delivery::report_files::TempReport;
 use strowger_background::reporting::reports::{self, ExportContents, ExportTable};
 use strowger_model::ids::{NodeId, ReportName};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
-use strowger_model::site::{ReportInterval, ReportFormat, ReportSubject, ReportSpec};
+use strowger_model::site::{ReportFormat, ReportInterval, ReportSpec, ReportSubject};
 use strowger_model::time::TimeMs;
-use strowger_platform::operator_error::code;
 use strowger_platform::masking::Mask;
+use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader, Unscoped};
 
@@ -75,7 +75,10 @@ pub async fn download(
 }
 
 /// Responds with a generated report file, or with the reason why it failed.
-pub(crate) async fn file_response(report: Result<TempReport, String>, content_type: &'static str) -> Result<Response, ApiError> {
+pub(crate) async fn file_response(
+    report: Result<TempReport, String>,
+    content_type: &'static str,
+) -> Result<Response, ApiError> {
     let failed = |error: String| {
         let next = "narrow the range, or check this node's log";
         ApiError::new(code::REPORT_FAILED, error, next)

@@ -52,8 +52,10 @@ pub async fn show(
     Path((client, month)): Path<(String, String)>,
     Query(query): Query<StatementQuery>,
 ) -> Result<(Extension<MaskExempt>, Json<api::Statement>), ApiError> {
-    let audience =
-        statements::StatementAudience { language: statement_language(&query, Language::En)?, include_costs: can_view_costs() };
+    let audience = statements::StatementAudience {
+        language: statement_language(&query, Language::En)?,
+        include_costs: can_view_costs(),
+    };
     let statement = generate(&reader, &client, &month).await?;
     Ok((Extension(MaskExempt), Json(statement.view(audience))))
 }

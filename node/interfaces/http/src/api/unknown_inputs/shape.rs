@@ -81,8 +81,9 @@ impl Shape {
             self.add(part, components, parents);
         }
         for part in items(&schema["oneOf"]).chain(items(&schema["anyOf"])) {
-            let tag =
-                items(&part["allOf"]).chain([part]).find_map(|value| value.pointer("/properties/type/enum/0")?.as_str());
+            let tag = items(&part["allOf"])
+                .chain([part])
+                .find_map(|value| value.pointer("/properties/type/enum/0")?.as_str());
             match tag {
                 Some(tag) => self.variants.entry(tag.to_owned()).or_default().add(part, components, parents),
                 None => self.add(part, components, parents),

@@ -86,14 +86,17 @@ impl Planner<'_> {
     ) -> Result<Demand, ApiError> {
         let from = self.local(period.0).date();
         let (series, recent) = self.history(pool, INTERVAL_MIN, from, effort)?;
-        let mut model =
-            Model::fit(&series, &self.holidays(pool), from).map_err(|error| to_api_error(code::SHORT_HISTORY, error))?;
+        let mut model = Model::fit(&series, &self.holidays(pool), from)
+            .map_err(|error| to_api_error(code::SHORT_HISTORY, error))?;
         if effort == Effort::Full {
             model.validate(&series);
         }
         if recent.answered == 0 || recent.handling_ms() == 0 {
             let what = format!("no calls were handled in the last {RECENT_DAYS} days, so the AHT is unknown");
-            return Err(to_api_error(code::SHORT_HISTORY, Error::new(what, "use `strowger staffing` with an estimate")));
+            return Err(to_api_error(
+                code::SHORT_HISTORY,
+                Error::new(what, "use `strowger staffing` with an estimate"),
+            ));
         }
         let mut days = BTreeMap::new();
         let calls = interval_starts(period).map(|start| {
@@ -164,11 +167,13 @@ impl Planner<'_> {
             has_ivr |= numbers.len() == count;
         }
         let clients: BTreeSet<_> = queues.iter().map(|queue| self.site.client_of_queue(queue)).collect();
-        let client_numbers = self.site.numbers.iter().filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
+        let client_numbers =
+            self.site.numbers.iter().filter(|(number, _)| clients.contains(&self.site.client_of_number(number)));
         let client_numbers: Vec<&NumberSpec> = client_numbers.map(|(_, spec)| spec).collect();
         // A queue without a number may be behind any IVR of its client.
         numbers.extend(
-            client_numbers.iter()
+            client_numbers
+                .iter()
                 .copied()
                 .filter(|number| has_ivr && matches!(number.target, Target::Script(Script::Menu(_) | Script::Flow(_)))),
         );

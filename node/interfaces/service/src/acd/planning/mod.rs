@@ -54,8 +54,12 @@ impl<'c> Planner<'c> {
             .filter(|name| scope.can_view(&state, ScopedResource::Queue(name.as_str())))
             .cloned()
             .collect();
-        let agents =
-            site.agents.keys().filter(|id| scope.can_view(&state, ScopedResource::Agent(id.as_str()))).cloned().collect();
+        let agents = site
+            .agents
+            .keys()
+            .filter(|id| scope.can_view(&state, ScopedResource::Agent(id.as_str())))
+            .cloned()
+            .collect();
         let zone = strowger_analytics::statistics::tenant_zone(&state, &site.tenant);
         Ok(Self { context, scope: scope.clone(), site, zone, now, queues, agents })
     }

@@ -83,7 +83,8 @@ impl Facets {
         }
         if let Some(number) = &term.number {
             let digits = number.without_trunk_prefix();
-            let matches_number = |candidate: &str| number.mask.redact_text(candidate).contains(digits) || number.matches(candidate);
+            let matches_number =
+                |candidate: &str| number.mask.redact_text(candidate).contains(digits) || number.matches(candidate);
             return scope.withheld_in_cdr(row).is_empty() && (matches_number(&row.from) || matches_number(&row.to));
         }
         let mut agents = row.attribution().agents().filter_map(|agent| agent_name(&self.site, agent));

@@ -149,7 +149,8 @@ impl Facets {
             .filter(|ids| ids.len() < OPERANDS_MAX)?;
         let cases = cases.into_iter().filter_map(|id| read_case(rows, &self.site.tenant, CaseId(id)));
         let leads = index.keys(Table::Record, &query, OPERANDS_MAX)?;
-        let lead_calls = leads.iter().filter_map(|key| call_id_from_suffix(RECORD.read(rows, key)?.content.id.as_str()));
+        let lead_calls =
+            leads.iter().filter_map(|key| call_id_from_suffix(RECORD.read(rows, key)?.content.id.as_str()));
         Some(Query::one_of(Field::Call, cases.flat_map(|case| case.calls).chain(lead_calls)))
     }
 }

@@ -32,9 +32,10 @@ pub enum Misses {
 impl Misses {
     pub(super) fn matches(&self, row: &CdrRow) -> bool {
         match self {
-            Self::Counted(site, goal, period) => {
-                row.counted.iter().any(|counted| period.contains(&counted.at) && goal.sample_of(site, counted).misses > 0)
-            }
+            Self::Counted(site, goal, period) => row
+                .counted
+                .iter()
+                .any(|counted| period.contains(&counted.at) && goal.sample_of(site, counted).misses > 0),
             Self::Reviewed(calls) => calls.contains(&row.call),
             Self::Canary(run, target) => {
                 let marks = row.canaries.iter().filter(|mark| mark.is_candidate && mark.run == Some(*run));

@@ -110,14 +110,16 @@ impl NumberFilter {
     fn without_prefix(&self, dialled: &str) -> Option<String> {
         let site = self.site.as_deref()?;
         let is_extension = site.extensions.contains_key(&Extension::from(dialled));
-        let route = site.route_for(None, dialled).or_else(|| site.routes.iter().find(|route| route.matches(dialled)))?;
+        let route =
+            site.route_for(None, dialled).or_else(|| site.routes.iter().find(|route| route.matches(dialled)))?;
         route.rewrite(dialled).filter(|number| !is_extension && number != dialled)
     }
 }
 
 impl CdrSearchFilter {
     fn matches(&self, row: &CdrRow) -> bool {
-        let passes = |filter: &Option<String>, predicate: &dyn Fn(&str) -> bool| filter.as_deref().is_none_or(predicate);
+        let passes =
+            |filter: &Option<String>, predicate: &dyn Fn(&str) -> bool| filter.as_deref().is_none_or(predicate);
         let legs = || row.legs.iter();
         if let Some(stat) = self.counted {
             return self.is_counted(row, stat) && self.matches_other_filters(row);
@@ -125,7 +127,9 @@ impl CdrSearchFilter {
         self.matches_other_filters(row)
             && self.is_in_time_range(row.started_at)
             && passes(&self.queue, &|queue| row.attribution().has_queue(queue))
-            && passes(&self.agent, &|agent| row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent)))
+            && passes(&self.agent, &|agent| {
+                row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent))
+            })
             && self.team.as_ref().is_none_or(|team| {
                 let offered = legs().filter_map(|leg| match &leg.role {
                     LegRole::Agent(agent) => Some(agent),
@@ -300,7 +304,11 @@ impl CdrScan {
                 let at = decode_key(&key);
                 found.push((key, row));
                 if found.len() == limit {
-                    remaining = if self.newest_first { self.remaining.start..at } else { at.saturating_add(1)..self.remaining.end };
+                    remaining = if self.newest_first {
+                        self.remaining.start..at
+                    } else {
+                        at.saturating_add(1)..self.remaining.end
+                    };
                     break;
                 }
             }

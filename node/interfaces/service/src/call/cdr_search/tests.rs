@@ -55,7 +55,12 @@ fn calls(count: u64) -> CountingRows {
 }
 
 /// Pages through a search; returns the call numbers and the page count.
-fn search_all(store: &CountingRows, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: usize) -> (Vec<u64>, usize) {
+fn search_all(
+    store: &CountingRows,
+    filter: impl Fn() -> CdrSearchFilter,
+    order: Order,
+    limit: usize,
+) -> (Vec<u64>, usize) {
     let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
     loop {
         let mut search = CdrScan::begin(filter(), order, store);
@@ -77,7 +82,10 @@ fn reverse_scan_handles_sparse_and_dense_keys() {
     let dense = (0..2_500_u64).map(|n| (1 << 40) + n);
     let late = [u64::MAX - 5, u64::MAX - 1];
     let keys = sparse.chain(dense).chain(late);
-    let store = CountingRows { rows: keys.map(|key| (key.to_be_bytes().to_vec(), Vec::new())).collect(), ..CountingRows::default() };
+    let store = CountingRows {
+        rows: keys.map(|key| (key.to_be_bytes().to_vec(), Vec::new())).collect(),
+        ..CountingRows::default()
+    };
     let order = Order::NewestFirst(u64::MAX);
     let mut search = CdrScan::begin(CdrSearchFilter::default(), order, &store);
     let mut found = Vec::new();
@@ -281,8 +289,10 @@ fn statistic_drills_down_to_its_calls() {
         (id.to_be_bytes().to_vec(), value)
     };
     let rows = [(7, "main", true), (14, "main", false), (21, "main", false), (28, "other", false)];
-    let store =
-        CountingRows { rows: rows.map(|(id, queue, in_target)| answered(id, queue, in_target)).into(), ..CountingRows::default() };
+    let store = CountingRows {
+        rows: rows.map(|(id, queue, in_target)| answered(id, queue, in_target)).into(),
+        ..CountingRows::default()
+    };
     let found = |stat: &str, queue: Option<&str>, from: u64| {
         let filter = || CdrSearchFilter {
             counted: DrillDownStat::from_name(stat),

@@ -47,7 +47,8 @@ fn history(
     (from, to): (TimeMs, TimeMs),
     client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
 ) -> Vec<BillingTerms> {
-    let version = |number: u64| -> Option<SiteVersion> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
+    let version =
+        |number: u64| -> Option<SiteVersion> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
     // Binary search for the last version applied by the start of the period, or else the first one.
     let (mut first, mut end) = (1, latest.saturating_add(1));
     while end.saturating_sub(first) > 1 {
@@ -64,7 +65,8 @@ fn history(
         let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let mut terms = BillingTerms::new(version.applied_at, client, (numbering, tariff)).excluding(clients.into_values());
+        let mut terms =
+            BillingTerms::new(version.applied_at, client, (numbering, tariff)).excluding(clients.into_values());
         terms.version = version.version;
         if all.last().is_none_or(|last| !last.is_equivalent(&terms)) {
             all.push(terms);

@@ -275,7 +275,11 @@ async fn resolve_file(context: &NodeContext, method: &Method, path: &str, source
     }
     let requested = RequestedFile::from_path(path).ok_or(NOT_FOUND)?;
     if requested.is_shared() {
-        return Ok(File { text: YEALINK_COMMON_FILE.to_owned(), escaping: TemplateEscaping::Lines, outcome: Outcome::Settings });
+        return Ok(File {
+            text: YEALINK_COMMON_FILE.to_owned(),
+            escaping: TemplateEscaping::Lines,
+            outcome: Outcome::Settings,
+        });
     }
     let requester = find_phone(context, requested.mac, source)?;
     let vendor = requester.model.model.vendor;

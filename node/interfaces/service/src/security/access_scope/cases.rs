@@ -156,7 +156,8 @@ impl CaseScope {
         let mut customers = self.customer.iter().chain(&self.inbox);
         let matches_customer = customers.any(|(id, called)| customer == Some(id) && is_open_to(called));
         let caller = self.number.as_ref().filter(|_| customer.is_none());
-        let matches_number = caller.is_some_and(|(caller_number, called)| number == Some(*caller_number) && is_open_to(called));
+        let matches_number =
+            caller.is_some_and(|(caller_number, called)| number == Some(*caller_number) && is_open_to(called));
         matches_customer || matches_number
     }
 

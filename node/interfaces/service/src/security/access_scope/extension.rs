@@ -32,7 +32,10 @@ impl ExtensionScope {
         let (kind, name) = (NameKind::Extension, self.number.as_str());
         id >= self.since
             && self.ownership_history.has_same_custody(kind, name, id)
-            && self.ownership_history.period_at(kind, name, id).is_none_or(|period| !period.ownership.has_kind(NameKind::Agent))
+            && self
+                .ownership_history
+                .period_at(kind, name, id)
+                .is_none_or(|period| !period.ownership.has_kind(NameKind::Agent))
     }
 
     /// The user's active legs. The queue and campaign calls of an agent who hot-desks there have none.

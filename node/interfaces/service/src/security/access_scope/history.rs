@@ -17,7 +17,7 @@ use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, mint};
 use strowger_model::operations::event::event_position;
 use strowger_model::ports::RowsRead;
 use strowger_model::security::access::TokenRow;
-use strowger_model::security::ownership::{NameKind, OwnershipPeriod, OwnershipHistory};
+use strowger_model::security::ownership::{NameKind, OwnershipHistory, OwnershipPeriod};
 use strowger_model::security::user::UserRow;
 use strowger_model::site::Site;
 use strowger_model::statistics::counters::Subject;
@@ -110,7 +110,8 @@ impl AccessScope {
         let (issued, employer) = (issue_id(state, token), token.spec.client.clone());
         let user = state.users.get(&token.spec.name).filter(|_| token.is_session);
         let inviter = user.and_then(|user| user.inviter.as_ref());
-        let inviter = inviter.map(|inviter| (inviter.first_id, Self::queue_scope(state, &inviter.queues, inviter.first_id)));
+        let inviter =
+            inviter.map(|inviter| (inviter.first_id, Self::queue_scope(state, &inviter.queues, inviter.first_id)));
         let client = employer.as_ref().map(|name| (issued, Self::for_client(state, name)));
         let history = HistoryAccess {
             issued,
@@ -141,7 +142,8 @@ impl AccessScope {
         let is_same_entity = period.entity_id == history.ownership_history.entity_id_of(kind, name);
         let is_custodian = period.custody == history.ownership_history.custody_of(kind, name);
         let had_access = || {
-            let mut accessible_periods = self.periods(kind, name).iter().filter(|period| period.outlasts(history.issued));
+            let mut accessible_periods =
+                self.periods(kind, name).iter().filter(|period| period.outlasts(history.issued));
             accessible_periods.any(|accessible| accessible.custody == period.custody)
         };
         // A campaign with a call list returns only to its own queue and client, and resumes the list.
@@ -151,7 +153,9 @@ impl AccessScope {
                     !period.ownership.is_shared && history.belongs_to_client(period, &client_scope.name)
                 }
                 (Self::Agent(..), NameKind::Agent) => match &history.employer {
-                    Some(client) if period.ownership.has_kind(NameKind::Client) => history.belongs_to_client(period, client),
+                    Some(client) if period.ownership.has_kind(NameKind::Client) => {
+                        history.belongs_to_client(period, client)
+                    }
                     Some(_) | None => is_custodian || had_access(),
                 },
                 (Self::Queues(..), NameKind::Queue) => is_custodian || had_access(),
@@ -170,17 +174,18 @@ impl AccessScope {
     /// Like `can_view_name_at`, for a row that has only a timestamp.
     pub fn can_view_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
         self.history().is_none_or(|history| {
-            self.periods(kind, name)
-                .iter()
-                .all(|period| self.can_view_period(kind, name, period) || !period.date_range(&history.reversals).contains(&at))
+            self.periods(kind, name).iter().all(|period| {
+                self.can_view_period(kind, name, period) || !period.date_range(&history.reversals).contains(&at)
+            })
         })
     }
 
     /// True if a subject's interval statistics are in scope. A client keeps its per-client counters for its former
     /// queues.
     pub fn can_view_intervals(&self, state: &State, grouping: StatsGrouping, name: &str) -> bool {
-        let has_counters =
-            |queue: &str| self.client_counters(&Subject::Queue(queue.into())).is_some_and(|counters| counters.has_history());
+        let has_counters = |queue: &str| {
+            self.client_counters(&Subject::Queue(queue.into())).is_some_and(|counters| counters.has_history())
+        };
         self.can_view_stats(state, grouping, name)
             || grouping == StatsGrouping::Queue && has_counters(name)
             || grouping == StatsGrouping::Channel && has_counters(channels::owner(name))
@@ -197,7 +202,9 @@ impl AccessScope {
             return false;
         };
         let period = history.ownership_history.period_at(NameKind::Extension, extension.as_str(), id);
-        period.is_none_or(|period| period.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([agent_id.as_str()]))
+        period.is_none_or(|period| {
+            period.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([agent_id.as_str()])
+        })
     }
 
     /// True if an agent's login may see a row that names the agent. `is_in_scope` evaluates the row for another scope.
@@ -215,7 +222,9 @@ impl AccessScope {
         let is_past = matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
         agent.desktop.last.as_ref().filter(|_| is_past).is_none_or(|last| {
             let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
-            self.can_view_own_row(id, client.as_ref(), |scope| last.queue.iter().any(|queue| scope.had_queue(queue, id)))
+            self.can_view_own_row(id, client.as_ref(), |scope| {
+                last.queue.iter().any(|queue| scope.had_queue(queue, id))
+            })
         })
     }
 

@@ -279,9 +279,11 @@ impl AccessScope {
                 about.parse().ok().and_then(|id| state.calls.get(&id)).is_some_and(|call| self.has_call(state, call))
             }
             code::OUTAGE_MODE => state.outages.get(about).is_some_and(|row| self.can_view_outage(row)),
-            code::AGENT_MISSED | code::PAUSE_OVERDUE | code::HOLD_TOO_LONG | code::AGENT_HELP | code::OUTCOME_MISSING => {
-                self.can_view(state, ScopedResource::Agent(about))
-            }
+            code::AGENT_MISSED
+            | code::PAUSE_OVERDUE
+            | code::HOLD_TOO_LONG
+            | code::AGENT_HELP
+            | code::OUTCOME_MISSING => self.can_view(state, ScopedResource::Agent(about)),
             code::CAMPAIGN_IDLE => {
                 let name = CampaignName::from(about);
                 let mut sites = state.sites.values();
@@ -338,7 +340,9 @@ impl AccessScope {
                 attribution.queue().is_some()
                     && attribution.handling_queues().all(|queue| self.had_queue(queue, row.call.0))
             }
-            Self::Client(client_scope) => client_scope.owned_row(row.call.0, attribution.client, attribution.inbound_queues()),
+            Self::Client(client_scope) => {
+                client_scope.owned_row(row.call.0, attribution.client, attribution.inbound_queues())
+            }
             Self::Extension(_) => false,
             Self::Agent(agent_id, _) => {
                 attribution.has_agent(agent_id.as_str())
@@ -355,7 +359,8 @@ impl AccessScope {
             Self::Queues(..) => training.queues.iter().any(|queue| self.had_queue(queue, call.0)),
             Self::Client(_) | Self::Extension(_) => false,
             Self::Agent(agent_id, _) => {
-                training.agent == *agent_id && self.can_view_own_row(call.0, None, |scope| scope.can_view_training(call, training))
+                training.agent == *agent_id
+                    && self.can_view_own_row(call.0, None, |scope| scope.can_view_training(call, training))
             }
         }
     }
@@ -479,7 +484,11 @@ impl AccessScope {
                 calls.any(|call| self.has_call(state, call))
             }
             Self::Extension(_) => false,
-            Self::Agent(agent_id, _) if customers_in_inbox(state, agent_id).iter().any(|(agent_id, _)| agent_id.as_str() == id) => true,
+            Self::Agent(agent_id, _)
+                if customers_in_inbox(state, agent_id).iter().any(|(agent_id, _)| agent_id.as_str() == id) =>
+            {
+                true
+            }
             Self::Agent(agent_id, _) => {
                 let mut agents = agent_rows(state, agent_id);
                 agents.any(|row| match &row.activity {
@@ -655,7 +664,8 @@ impl EventScopeFilter {
         match family {
             "agent"
                 if self.scope.is_client_scope()
-                    && field("queue").is_some_and(|queue| !self.scope.can_view(state, ScopedResource::Queue(queue))) =>
+                    && field("queue")
+                        .is_some_and(|queue| !self.scope.can_view(state, ScopedResource::Queue(queue))) =>
             {
                 false
             }

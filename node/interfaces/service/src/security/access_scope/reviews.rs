@@ -33,7 +33,9 @@ impl AccessScope {
             Self::Queues(..) => work.queue.iter().chain(&work.trainee_queues).any(|queue| self.had_queue(queue, id)),
             Self::Client(client_scope) => !work.is_shared && client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
-            Self::Agent(agent_id, _) => work.agent == *agent_id && self.can_view_own_row(id, client, |scope| scope.can_view_work(work)),
+            Self::Agent(agent_id, _) => {
+                work.agent == *agent_id && self.can_view_own_row(id, client, |scope| scope.can_view_work(work))
+            }
         }
     }
 
@@ -60,7 +62,8 @@ impl AccessScope {
             Self::Client(client_scope) => client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
             Self::Agent(agent_id, _) => {
-                score.agent == *agent_id && self.can_view_own_row(id, client, |scope| scope.can_view_score_at(id, score))
+                score.agent == *agent_id
+                    && self.can_view_own_row(id, client, |scope| scope.can_view_score_at(id, score))
             }
         }
     }

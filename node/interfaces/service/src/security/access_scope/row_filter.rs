@@ -39,7 +39,10 @@ impl AccessScope {
             ownership_history.periods(kind, name).iter().filter_map(|period| Some(period.until?.first_id)).collect()
         };
         let times = |kind, name: &str| -> Vec<u64> {
-            let ranges = ownership_history.periods(kind, name).iter().map(|period| period.date_range(&state.meta.clock.reversals));
+            let ranges = ownership_history
+                .periods(kind, name)
+                .iter()
+                .map(|period| period.date_range(&state.meta.clock.reversals));
             ranges.flat_map(|range| [range.start.0, range.end.0]).collect()
         };
         match self {
@@ -55,12 +58,19 @@ impl AccessScope {
                 }
             }
             Self::Client(client_scope) => {
-                let (client, client_bounds) = (Some(&client_scope.name), ids(NameKind::Client, client_scope.name.as_str()));
+                let (client, client_bounds) =
+                    (Some(&client_scope.name), ids(NameKind::Client, client_scope.name.as_str()));
                 let ranges = filter.client.get_or_insert_default();
-                ranges.add(client_scope.name.as_str(), client_bounds.clone(), |id| client_scope.owned_row(id, client, empty()));
-                for name in client_scope.queues.iter().map(QueueName::as_str).chain(ownership_history.names(NameKind::Queue)) {
+                ranges.add(client_scope.name.as_str(), client_bounds.clone(), |id| {
+                    client_scope.owned_row(id, client, empty())
+                });
+                for name in
+                    client_scope.queues.iter().map(QueueName::as_str).chain(ownership_history.names(NameKind::Queue))
+                {
                     let bounds = [ids(NameKind::Queue, name), client_bounds.clone()].concat();
-                    filter.queues.add(name, bounds, |id| client_scope.owned_row(id, client, once(&QueueName::from(name))));
+                    filter
+                        .queues
+                        .add(name, bounds, |id| client_scope.owned_row(id, client, once(&QueueName::from(name))));
                 }
             }
         }

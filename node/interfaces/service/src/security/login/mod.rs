@@ -158,8 +158,10 @@ fn invalid_credentials(what: &str) -> ApiError {
 pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiError> {
     let (hash, now) = (secret_hash(secret), context.now());
     let state = context.state.read();
-    let user =
-        state.users.values().find(|user| user.invitation.is_some_and(|(stored_hash, expiry)| stored_hash == hash && now < expiry));
+    let user = state
+        .users
+        .values()
+        .find(|user| user.invitation.is_some_and(|(stored_hash, expiry)| stored_hash == hash && now < expiry));
     user.cloned().ok_or_else(|| {
         ApiError::new(
             code::INVITATION_INVALID,

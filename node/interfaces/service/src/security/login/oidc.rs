@@ -17,13 +17,13 @@ use serde_json::Value;
 use strowger_model::security::user::Credential;
 use strowger_model::time::TimeMs;
 use strowger_platform::config::oidc::Oidc;
-use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::http_client;
+use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::generate_token_secret;
 use tokio::sync::Semaphore;
 
 use super::id_token::{self, ExpectedClaims};
-use super::{blocking, invited_user, start_session, acquire_permit};
+use super::{acquire_permit, blocking, invited_user, start_session};
 use crate::NodeContext;
 use crate::commit::internal_error;
 use crate::error::ApiError;

@@ -59,7 +59,12 @@ struct AgentSummary {
 }
 
 /// The dashboard without the callers of a queue, which [`show_queue`] adds.
-pub fn dashboard(state: &State, viewer: &DashboardViewer<'_>, census: &Census, alarms: Vec<api::Alarm>) -> api::Dashboard {
+pub fn dashboard(
+    state: &State,
+    viewer: &DashboardViewer<'_>,
+    census: &Census,
+    alarms: Vec<api::Alarm>,
+) -> api::Dashboard {
     let visible_queues = rolling::queues(state);
     let visible_queues = visible_queues.filter(|(_, name)| viewer.scope.monitors_queue(name.as_str()));
     let visible_queues: Vec<TenantQueue> = visible_queues.collect();
@@ -96,10 +101,17 @@ pub fn dashboard(state: &State, viewer: &DashboardViewer<'_>, census: &Census, a
 }
 
 /// Adds the callers and the trend of a queue, whose statistics must be in scope. A team lead gets no callers.
-pub fn show_queue(state: &State, viewer: &DashboardViewer<'_>, dashboard: &mut api::Dashboard, selected: Option<String>) {
+pub fn show_queue(
+    state: &State,
+    viewer: &DashboardViewer<'_>,
+    dashboard: &mut api::Dashboard,
+    selected: Option<String>,
+) {
     let key = crate::tenant(state).zip(selected.as_deref().map(QueueName::from));
-    let next =
-        key.as_ref().filter(|key| viewer.scope.has_queue(&key.1)).map_or_else(Vec::new, |key| state.callers_in_order(key));
+    let next = key
+        .as_ref()
+        .filter(|key| viewer.scope.has_queue(&key.1))
+        .map_or_else(Vec::new, |key| state.callers_in_order(key));
     let callers = next.into_iter().take(limits::DASHBOARD_ROWS);
     dashboard.callers = callers.filter_map(|call| caller(state, viewer, call)).collect();
     dashboard.trend = key.map(|key| viewer.recent.trend(&key, viewer.now, viewer.scope)).unwrap_or_default();
@@ -242,7 +254,13 @@ fn queue_aht_ms(state: &State, agent: &AgentRow) -> Option<u64> {
     row.counters.aht_ms()
 }
 
-fn queue(state: &State, viewer: &DashboardViewer<'_>, key: &TenantQueue, agents: &AgentSummary, wait_ms: u64) -> api::DashboardQueue {
+fn queue(
+    state: &State,
+    viewer: &DashboardViewer<'_>,
+    key: &TenantQueue,
+    agents: &AgentSummary,
+    wait_ms: u64,
+) -> api::DashboardQueue {
     let keys = std::slice::from_ref(key);
     let service = |span| viewer.recent.service(state, keys, span, viewer.now, &agents.talk_starts, viewer.scope);
     let staff = agents.staff.get(key).copied().unwrap_or_default();
@@ -382,7 +400,9 @@ fn caller(state: &State, viewer: &DashboardViewer<'_>, call: &CallRow) -> Option
     let wait_reason = state.live_wait_reason(call)?;
     let (agent, agent_state) = match wait_reason {
         LiveWaitReason::Ringing(agent) => (Some(agent), None),
-        LiveWaitReason::Reserved(agent, agent_state) if viewer.scope.can_view(state, ScopedResource::Agent(agent.as_str())) => {
+        LiveWaitReason::Reserved(agent, agent_state)
+            if viewer.scope.can_view(state, ScopedResource::Agent(agent.as_str())) =>
+        {
             (Some(agent), Some(agent_state.as_str().to_owned()))
         }
         LiveWaitReason::Reserved(..)

@@ -2,8 +2,8 @@
 
 pub(crate) mod agent_activity;
 pub(crate) mod agent_names;
-pub mod dashboard;
 pub mod census;
+pub mod dashboard;
 pub mod outages;
 pub(crate) mod thresholds;
 
@@ -34,7 +34,8 @@ pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &Acc
     let mut stats = strowger_analytics::statistics::live_for(state, StatsGrouping::Queue, now, scope);
     stats.retain(|stats| scope.can_view_stats(state, StatsGrouping::Queue, &stats.name));
     let calls = state.calls.keys();
-    let calls = calls.filter(|id| scope.is_unrestricted() || scope.can_view(state, ScopedResource::Call(&id.to_string())));
+    let calls =
+        calls.filter(|id| scope.is_unrestricted() || scope.can_view(state, ScopedResource::Call(&id.to_string())));
     let mut agents: BTreeMap<String, u64> =
         AgentState::ALL.iter().map(|state| (state.as_str().to_owned(), 0)).collect();
     let rows = state.agents.values();
@@ -49,7 +50,9 @@ pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &Acc
         longest_wait_ms: queues.iter().map(|queue| queue.longest_wait_ms).max().unwrap_or(0),
         agents,
         stats,
-        total: Box::new(strowger_analytics::statistics::total(state, now, scope, |subject| scope.can_view_subject(state, subject))),
+        total: Box::new(strowger_analytics::statistics::total(state, now, scope, |subject| {
+            scope.can_view_subject(state, subject)
+        })),
         alarms,
         pause_reasons: pause_reasons(state, scope),
     }
@@ -138,7 +141,11 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
                 (queue.to_string(), membership)
             })
             .collect(),
-        temporary_assignments: row.temporary_assignments.iter().map(|(queue, until)| (queue.to_string(), until.rfc3339())).collect(),
+        temporary_assignments: row
+            .temporary_assignments
+            .iter()
+            .map(|(queue, until)| (queue.to_string(), until.rfc3339()))
+            .collect(),
     }
 }
 

@@ -10,9 +10,9 @@ use strowger_model::site::Script;
 /// The path ends at the first conversation, so it has no survey answers.
 pub(crate) fn call_data(variables: &Variables, menus: &[IvrSession], segments: &[Segment]) -> Variables {
     let first_connected = segments.iter().find(|segment| segment.is_connected());
-    let sessions = menus
-        .iter()
-        .filter(|session| session.script.mailbox().is_none() && first_connected.is_none_or(|connected| session.from <= connected.from));
+    let sessions = menus.iter().filter(|session| {
+        session.script.mailbox().is_none() && first_connected.is_none_or(|connected| session.from <= connected.from)
+    });
     let path: Vec<String> = sessions
         .map(|session| {
             let script = session.script.to_string();

@@ -57,8 +57,10 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
 }
 
 pub fn monitors(row: &CallRow) -> Vec<api::CallMonitor> {
-    let render =
-        |monitor: &CallMonitor| api::CallMonitor { extension: monitor.extension.to_string(), mode: monitor.mode.as_str().to_owned() };
+    let render = |monitor: &CallMonitor| api::CallMonitor {
+        extension: monitor.extension.to_string(),
+        mode: monitor.mode.as_str().to_owned(),
+    };
     row.monitors.iter().map(render).collect()
 }
 

@@ -97,7 +97,8 @@ pub fn annotate_missed_offers(offers: &mut [api::Explanation], counted: &[Counte
     let misses = counted.iter().filter(|event| event.event == StatsEvent::Missed);
     for (agent, at) in misses.filter_map(|event| Some((event.agent.as_ref()?, event.at))) {
         let (name, time) = (agent.to_string(), api::Timestamp::from(at));
-        let is_missed_offer = |explanation: &&mut api::Explanation| explanation.at < time && explanation.winners.contains(&name);
+        let is_missed_offer =
+            |explanation: &&mut api::Explanation| explanation.at < time && explanation.winners.contains(&name);
         if let Some(offer) = offers.iter_mut().rfind(is_missed_offer) {
             offer.missed.push(MissReason::from_legs(legs, agent, at).describe(&[name]));
         }

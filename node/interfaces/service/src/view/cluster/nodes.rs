@@ -46,7 +46,11 @@ impl NodeReachability<'_> {
 
     pub(crate) fn up_count(&self, state: &State) -> usize {
         let nodes = state.nodes.values();
-        if self.is_partitioned { nodes.filter(|row| self.is_reachable(row.id)).count() } else { nodes.filter(|row| row.up).count() }
+        if self.is_partitioned {
+            nodes.filter(|row| self.is_reachable(row.id)).count()
+        } else {
+            nodes.filter(|row| row.up).count()
+        }
     }
 
     pub fn unreachable_nodes(&self) -> Vec<NodeId> {

@@ -13,8 +13,8 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::scan::scan_all;
 use strowger_model::time::TimeMs;
-use strowger_platform::operator_error::code;
 use strowger_platform::limits::RECORDING_SETTLED_MS;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::count;

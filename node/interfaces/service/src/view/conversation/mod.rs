@@ -112,7 +112,8 @@ pub fn attachment(file: &Attachment) -> api::MessageAttachment {
 
 /// The routing state of a conversation, in a sentence.
 pub fn routing_summary(conversation: &api::Conversation) -> String {
-    let (queue, wait_s, agent) = (&conversation.queue, conversation.wait_ms / 1_000, conversation.agent.as_deref().unwrap_or("nobody"));
+    let (queue, wait_s, agent) =
+        (&conversation.queue, conversation.wait_ms / 1_000, conversation.agent.as_deref().unwrap_or("nobody"));
     let reason = match conversation.wait_reason.as_deref() {
         Some("closed_hours") => "it is outside business hours",
         Some("no_queue") => "its queue is not in the site configuration",

@@ -291,7 +291,11 @@ mod tests {
         assert_eq!(receipt.nodes[1].down_since_at, Some(TimeMs(5).into()));
         let expiries: Vec<_> = receipt.backups.iter().map(|backup| backup.expires_at.clone()).collect();
         let expiry = TimeMs(2 + 14 * DAY_MS).rfc3339();
-        assert_eq!(expiries, [None, Some(expiry.as_str().into())], "the manual backup never expires, and the newest is not listed");
+        assert_eq!(
+            expiries,
+            [None, Some(expiry.as_str().into())],
+            "the manual backup never expires, and the newest is not listed"
+        );
     }
 
     #[test]

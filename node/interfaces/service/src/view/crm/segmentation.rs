@@ -31,7 +31,9 @@ pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
         complete: derived.is_complete(),
         missing: missing.collect(),
         unconfirmed: unconfirmed.collect(),
-        segments: segments.map(|segment| api::SegmentName { name: segment.name.clone(), title: segment.title.clone() }).collect(),
+        segments: segments
+            .map(|segment| api::SegmentName { name: segment.name.clone(), title: segment.title.clone() })
+            .collect(),
         values: values.collect(),
         tier: row.tier().map(str::to_owned),
         offer: offer(site, derived.offer_segment.as_deref()),

@@ -61,8 +61,12 @@ pub(super) fn add_to_desk(
     }
     if desk.tasks.task.is_some() {
         let queue_url = || site.queues.get(site.queue_of_campaign(&call.campaign)?)?.pop.clone();
-        desk.pop_url =
-            spec.pop.clone().or(desk.pop_url.take()).or_else(queue_url).or_else(|| site.clients.get(client?)?.pop.clone());
+        desk.pop_url = spec
+            .pop
+            .clone()
+            .or(desk.pop_url.take())
+            .or_else(queue_url)
+            .or_else(|| site.clients.get(client?)?.pop.clone());
     }
     let columns = lead.columns.iter().cloned().map(|(title, value)| api::DeskField { title, value, link: None });
     desk.tasks.lead = has_details.then(|| api::DeskCampaignLead {

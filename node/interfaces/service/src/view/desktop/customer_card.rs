@@ -37,7 +37,10 @@ pub(crate) fn customer_screen_pop(
     Some(api::DeskScreenPop {
         contacts: contacts.collect(),
         owner: customer.as_ref().and_then(|customer| customer.profile.owner.as_ref().map(ToString::to_string)),
-        segmentation: customer.as_ref().map(|customer| crate::view::crm::customer_profile(site, customer)).unwrap_or_default(),
+        segmentation: customer
+            .as_ref()
+            .map(|customer| crate::view::crm::customer_profile(site, customer))
+            .unwrap_or_default(),
         customer: customer.as_ref().map(crate::view::crm::customer),
         candidates,
         cases: Vec::new(),

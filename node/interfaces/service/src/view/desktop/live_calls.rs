@@ -7,7 +7,7 @@ use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::site::Site;
 use strowger_state::State;
 
-use super::{is_outbound, external_number, call_queue};
+use super::{call_queue, external_number, is_outbound};
 use crate::view::acd::agent_activity::peer_after_transfer;
 use crate::view::call::data::call_data;
 

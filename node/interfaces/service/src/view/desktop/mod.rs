@@ -4,8 +4,8 @@
 
 pub(crate) mod agent_scripts;
 mod campaign_lead;
-pub(crate) mod customer_card;
 pub(crate) mod current_customer;
+pub(crate) mod customer_card;
 mod live_calls;
 pub(crate) mod portal;
 mod required_fields;
@@ -210,7 +210,8 @@ fn redact_previous_ownership(state: &State, agent: &AgentRow, desk: &mut api::De
         desk.unanswered = None;
     }
     let mut messages = agent.desktop.messages.iter();
-    desk.messages.retain(|_| messages.next().is_some_and(|message| scope.can_view_name_on(NameKind::Agent, name, message.at)));
+    desk.messages
+        .retain(|_| messages.next().is_some_and(|message| scope.can_view_name_on(NameKind::Agent, name, message.at)));
 }
 
 /// The desk without the details of its current call.
@@ -307,8 +308,11 @@ fn new_voicemail(state: &State, site: &Site, agent: &AgentRow) -> u64 {
 
 fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
     let messages = agent.desktop.messages.iter();
-    let rendered =
-        messages.map(|message| api::DeskMessage { at: message.at.into(), from: message.from.clone(), text: message.text.clone() });
+    let rendered = messages.map(|message| api::DeskMessage {
+        at: message.at.into(),
+        from: message.from.clone(),
+        text: message.text.clone(),
+    });
     rendered.collect()
 }
 
@@ -704,7 +708,8 @@ pub fn mask_desk(desk: &mut api::Desk, site: &Site, mask: &Mask) {
 fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     let is_internal = |name: &str| {
         let mut extensions = site.extensions.values();
-        extensions.any(|spec| spec.name.as_deref() == Some(name)) || site.extensions.contains_key(&Extension::from(name))
+        extensions.any(|spec| spec.name.as_deref() == Some(name))
+            || site.extensions.contains_key(&Extension::from(name))
     };
     if let Some(call) = &mut desk.call {
         call.with = call.with.take().filter(|with| is_internal(with));
@@ -788,8 +793,8 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, lookups: DeskLoo
     desk.unread_reviews = super::quality::unread(rows, &lookups.site, &lookups.scope, &agent);
     let external_id = customer.as_ref();
     let external_id = external_id.and_then(|id| lookups.site.external_id(external_crm(desk, &lookups.site), id));
-    let lead =
-        dialled_for.and_then(|task| campaign_lead::add_to_desk(rows, desk, &lookups.site, (&lookups.scope, mask), &task));
+    let lead = dialled_for
+        .and_then(|task| campaign_lead::add_to_desk(rows, desk, &lookups.site, (&lookups.scope, mask), &task));
     expand_pop_url(desk, external_id, lead.as_ref(), &lookups.remote_number, mask);
     desk.today = read_today(rows, lookups.today, lookups.is_on_queue_call);
 }

@@ -68,9 +68,14 @@ pub(crate) fn historical_call(site: &Site, scope: &ExtensionScope, cdr: &CdrRow)
 }
 
 /// The kind, other party and talk time of a call that the extension did not place.
-fn received<'c>(extension: &Extension, cdr: &'c CdrRow, is_placed: bool) -> Option<(&'static str, Option<&'c String>, u64)> {
+fn received<'c>(
+    extension: &Extension,
+    cdr: &'c CdrRow,
+    is_placed: bool,
+) -> Option<(&'static str, Option<&'c String>, u64)> {
     let phone = LegRole::Extension(extension.clone());
-    let is_own = |leg: &&LegRow| leg.role == phone || leg.forwarded.as_ref().is_some_and(|forward| forward.by == *extension);
+    let is_own =
+        |leg: &&LegRow| leg.role == phone || leg.forwarded.as_ref().is_some_and(|forward| forward.by == *extension);
     let is_dialled = cdr.to == extension.as_str();
     if !is_dialled && !cdr.legs.iter().any(|leg| is_own(&leg)) {
         return None;
@@ -80,10 +85,11 @@ fn received<'c>(extension: &Extension, cdr: &'c CdrRow, is_placed: bool) -> Opti
         matches!(segment.kind, SegmentKind::Talk | SegmentKind::Consult | SegmentKind::Conference)
             && (is_at_phone(segment) || segment.forwarded_by.contains(extension))
     });
-    let talk_ms = connected.map(|segment| segment.to.unwrap_or(cdr.ended_at).since(segment.from)).reduce(u64::saturating_add);
+    let talk_ms =
+        connected.map(|segment| segment.to.unwrap_or(cdr.ended_at).since(segment.from)).reduce(u64::saturating_add);
     // The receiver of a transferred outbound call talks to the callee, not to the colleague who dialled.
-    let has_callee =
-        is_placed && cdr.segments.iter().any(|segment| is_at_phone(segment) && matches!(segment.party, LegRole::Trunk(..)));
+    let has_callee = is_placed
+        && cdr.segments.iter().any(|segment| is_at_phone(segment) && matches!(segment.party, LegRole::Trunk(..)));
     let number = if has_callee { Some(&cdr.to) } else { Some(&cdr.from).filter(|_| !cdr.is_withheld) };
     match talk_ms {
         Some(talk_ms) => Some(("in", number, talk_ms)),

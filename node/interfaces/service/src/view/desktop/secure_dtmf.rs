@@ -50,7 +50,8 @@ pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), 
     if secrets.is_empty() || !state.can_request_secure_dtmf(call, leg.id) {
         return;
     }
-    let secrets = secrets.keys().map(|name| api::DeskSecureCapture { name: name.clone(), title: secure_dtmf_title(site, name) });
+    let secrets =
+        secrets.keys().map(|name| api::DeskSecureCapture { name: name.clone(), title: secure_dtmf_title(site, name) });
     desk.secure_captures = secrets.collect();
     desk.available_commands.push("call_secret".to_owned());
 }

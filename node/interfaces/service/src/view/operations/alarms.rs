@@ -112,7 +112,9 @@ impl Finding {
         // Prefix the node, since the cause may be its disk or network. Cluster-wide alarms come from whichever node is
         // the leader, so they have no prefix.
         let what = match alarm.code.as_str() {
-            code::ADDRESS_UNREACHABLE | code::CAMPAIGN_IDLE | code::NO_AUDIO | code::REGISTRATIONS_LOST => alarm.what.clone(),
+            code::ADDRESS_UNREACHABLE | code::CAMPAIGN_IDLE | code::NO_AUDIO | code::REGISTRATIONS_LOST => {
+                alarm.what.clone()
+            }
             _ => format!("{node}: {}", alarm.what),
         };
         let about = if is_site_alarm(&alarm.code) { alarm.key.clone() } else { node };
@@ -260,7 +262,9 @@ fn trunk_findings(state: &State, found: &mut Vec<Finding>) {
 fn registration_findings(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.trunks.values() {
         let registration = row.registration.as_ref();
-        let Some((registration, since)) = registration.and_then(|registration| Some((registration, registration.failing_since?))) else {
+        let Some((registration, since)) =
+            registration.and_then(|registration| Some((registration, registration.failing_since?)))
+        else {
             continue;
         };
         if now.since(since) < REGISTRATION_ALARM_MS {
@@ -287,7 +291,8 @@ fn unreachable_trunk_finding(state: &State, key: &(TenantId, TrunkName), spec: &
         .filter(|(_, destination)| destination.reach == TrunkReachability::Down)
         .collect();
     let since = down.iter().map(|(_, destination)| destination.since).min()?;
-    let details = down.iter().map(|(uri, destination)| format!("{uri} {}", strowger_api::reword(&destination.down_reason())));
+    let details =
+        down.iter().map(|(uri, destination)| format!("{uri} {}", strowger_api::reword(&destination.down_reason())));
     let details = details.collect::<Vec<_>>().join(", ");
     let (name, next) = (&key.1, "check the connection and the carrier; until it recovers, calls try it last");
     let is_all_down = down.len() == spec.destinations.len();
@@ -388,8 +393,10 @@ fn starved_queue_finding(queue: &QueueName, waiting: u64, longest: u64, staff: &
     if staff.ready + staff.busy + staff.paused + staff.no_phone == 0 {
         what.push_str("; no agents signed in");
     }
-    let anonymised =
-        staff.pauses.iter().fold(what.clone(), |text, (name, reason)| text.replacen(&format!("{name} {reason}"), reason, 1));
+    let anonymised = staff
+        .pauses
+        .iter()
+        .fold(what.clone(), |text, (name, reason)| text.replacen(&format!("{name} {reason}"), reason, 1));
     let next = match staff.paused {
         0 => "sign in more agents",
         _ => "ask Not ready agents to go Ready, or sign in more agents",

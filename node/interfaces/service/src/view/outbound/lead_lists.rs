@@ -76,7 +76,9 @@ impl HeldTasks {
         let campaign = CampaignName::from(campaign);
         let (active, inactive_lists): (Vec<LeadList>, Vec<LeadList>) =
             read_lists(rows, tenant, &campaign).into_iter().partition(|list| list.is_active(now));
-        let partitions = active.iter().flat_map(|list| list.partitions.iter().map(move |partition| list.partition_prefix(partition)));
+        let partitions = active
+            .iter()
+            .flat_map(|list| list.partitions.iter().map(move |partition| list.partition_prefix(partition)));
         let scheduled = std::iter::once(keys::waiting(tenant, &campaign))
             .chain(partitions)
             .flat_map(|prefix| {

@@ -332,8 +332,11 @@ mod tests {
     fn promised_callbacks_are_reserved_for_their_agent() {
         let tenant = TenantId::from("t");
         for (agent, now, open) in [("amy", 4, 0), ("amy", 5, 2), ("bob", 5, 1)] {
-            let mut desk =
-                api::Desk { agent: agent.to_owned(), available_commands: vec!["task_next".to_owned()], ..api::Desk::default() };
+            let mut desk = api::Desk {
+                agent: agent.to_owned(),
+                available_commands: vec!["task_next".to_owned()],
+                ..api::Desk::default()
+            };
             desk.tasks.campaigns = vec![api::DeskCampaign {
                 name: "check".to_owned(),
                 calling: true,

@@ -135,7 +135,9 @@ fn unknown_caller_reason(site: &Site, from: &str) -> Option<String> {
     }
     is_unknown_extension(site, from).then(|| {
         let available = available(range::summarize(site.extensions.keys().map(Extension::as_str)));
-        format!("unknown extension {from}; {available}. For an external caller, include the area code or use {from}@TRUNK")
+        format!(
+            "unknown extension {from}; {available}. For an external caller, include the area code or use {from}@TRUNK"
+        )
     })
 }
 
@@ -309,7 +311,8 @@ fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination:
     };
     // Emergency calls also use disabled trunks.
     let is_regular = matches!(destination, Destination::Trunk { .. });
-    let emergency_id = from.extension.as_ref().filter(|_| !is_regular).and_then(|extension| site.emergency_caller_id(extension));
+    let emergency_id =
+        from.extension.as_ref().filter(|_| !is_regular).and_then(|extension| site.emergency_caller_id(extension));
     let trunks = choices.iter().filter_map(|choice| {
         let spec = site.trunks.get(&choice.value)?;
         let key = (site.tenant.clone(), choice.value.clone());
@@ -363,7 +366,9 @@ fn rejection_reason(
         Destination::Code(FeatureCode::Page(number), _) => {
             auto_answer_rejection(state.page_members(&extension_key?, number).err()?)
         }
-        Destination::Code(FeatureCode::Intercom(to), _) => auto_answer_rejection(state.intercom_rejection(&extension_key?, to)?),
+        Destination::Code(FeatureCode::Intercom(to), _) => {
+            auto_answer_rejection(state.intercom_rejection(&extension_key?, to)?)
+        }
         Destination::Code(FeatureCode::NightMode(hours), by)
             if !site.hours.get(hours)?.night.extensions.contains(by) =>
         {
@@ -374,7 +379,9 @@ fn rejection_reason(
         {
             "every matching outbound route is restricted to other extensions"
         }
-        Destination::Refused(_) if !is_routable(site, to) => "unknown number: no extension, DID or outbound route matches",
+        Destination::Refused(_) if !is_routable(site, to) => {
+            "unknown number: no extension, DID or outbound route matches"
+        }
         Destination::Refused(cause) if *cause == Cause::FORBIDDEN => {
             "unauthenticated callers can only reach public numbers"
         }
@@ -400,7 +407,8 @@ fn rejection_reason(
         Destination::Trunk { .. } => {
             let spec = extension_key.as_ref().and_then(|extension_key| site.extensions.get(&extension_key.1));
             let limit = spec.and_then(|spec| spec.calls_out);
-            let active = extension_key.as_ref().map_or(0, |extension_key| count(state.outbound_call_count(extension_key)));
+            let active =
+                extension_key.as_ref().map_or(0, |extension_key| count(state.outbound_call_count(extension_key)));
             if limit.is_some_and(|max| active >= u64::from(max)) {
                 "the extension has reached its concurrent outbound call limit (`calls_out`)"
             } else if trunks.iter().all(|trunk| trunk.state == OFF) {

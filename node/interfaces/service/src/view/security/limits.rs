@@ -6,7 +6,7 @@ use strowger_model::ids::{HoursName, TenantId, TrunkName};
 use strowger_model::limits::OUTBOUND_CALLS;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::security::ban::BanRow;
-use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, PeriodSpend};
+use strowger_model::security::spending::{Limit, LimitHit, Payer, PeriodSpend, SpendingRow};
 use strowger_model::site::{LimitSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::code;

@@ -60,15 +60,30 @@ pub struct Caller {
 
 #[derive(Deserialize, Serialize)]
 pub enum Stage {
-    Ringing { until: u64 },
+    Ringing {
+        until: u64,
+    },
     Waiting,
-    Bridged { far: u64 },
+    Bridged {
+        far: u64,
+    },
     Confirming(Confirmation),
     Clearing,
     #[serde(rename = "Telling")]
-    Announcement { language: Language, what: Announcement, ending: (Disposition, Cause), until: u64 },
-    Dialling { until: u64, near: Option<u64> },
-    Offering { agent: String, until: u64 },
+    Announcement {
+        language: Language,
+        what: Announcement,
+        ending: (Disposition, Cause),
+        until: u64,
+    },
+    Dialling {
+        until: u64,
+        near: Option<u64>,
+    },
+    Offering {
+        agent: String,
+        until: u64,
+    },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -293,10 +308,18 @@ pub struct CallbackRow {
 #[derive(Deserialize, Serialize)]
 pub enum CallbackState {
     Waiting,
-    Dialling { call: u64, agent: String },
+    Dialling {
+        call: u64,
+        agent: String,
+    },
     #[serde(rename = "Resting")]
-    RetryWait { until: u64 },
-    Offered { call: u64, agent: String },
+    RetryWait {
+        until: u64,
+    },
+    Offered {
+        call: u64,
+        agent: String,
+    },
 }
 
 #[derive(Deserialize, Serialize)]

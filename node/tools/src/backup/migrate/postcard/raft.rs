@@ -26,7 +26,10 @@ enum EntryPayload {
 
 #[derive(Deserialize)]
 enum Payload {
-    Batch { _stamp_ms: u64, proposals: Vec<Proposal> },
+    Batch {
+        _stamp_ms: u64,
+        proposals: Vec<Proposal>,
+    },
     #[serde(rename = "Own")]
     Internal,
 }

@@ -257,7 +257,10 @@ pub struct WeightedEntry<T> {
 pub enum CallerId {
     Fixed(String),
     #[serde(rename = "Own")]
-    Passthrough { strip: usize, prepend: String },
+    Passthrough {
+        strip: usize,
+        prepend: String,
+    },
 }
 
 #[derive(Deserialize, Serialize)]

@@ -15,9 +15,9 @@ use strowger_platform::operator_error::code;
 use tracing::{debug, warn};
 
 use super::{TtsEngine, Utterance};
+use crate::speech::cache::AudioCache;
 use crate::speech::limits;
 use crate::speech::prompt_pack::Phrase;
-use crate::speech::cache::AudioCache;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
 /// Assembles TTS prompts for a site's callers.

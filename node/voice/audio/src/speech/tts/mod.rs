@@ -8,9 +8,9 @@
 
 pub mod caller;
 pub mod check;
-pub mod site;
 mod command;
 mod postprocess;
+pub mod site;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,8 @@ use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use self::command::TtsCommand;
-use crate::speech::limits;
 use crate::speech::cache::AudioCache;
+use crate::speech::limits;
 
 /// The default voice for Chinese. espeak-ng's other voices, `cmn` and `zh`, read most characters as English letter
 /// names.
@@ -151,7 +151,9 @@ impl TtsError {
                 "run `apt install espeak-ng` on that node, or record the prompt and set `play` to its file"
             }
             Self::Missing(_) => "install it, or correct `voice` in the node file",
-            Self::Failed { .. } | Self::InvalidAudio(_) | Self::Silence => "check `voice` in the site file and the node file",
+            Self::Failed { .. } | Self::InvalidAudio(_) | Self::Silence => {
+                "check `voice` in the site file and the node file"
+            }
             Self::Timeout(_) => "shorten the text, or check `voice` in the node file",
             Self::TooLong => "shorten the text",
         }

@@ -34,7 +34,9 @@ fn run_job() -> Result<(), FaxError> {
     let library = Library::load()?;
     let result = match job {
         Job::Probe => convert::ghostscript(&["--version"]).map(|_| print_result(&Ok(Report::default()))),
-        Job::Convert => convert::convert_outbound(&library).map(|pages| print_result(&Ok(Report { pages, ..Report::default() }))),
+        Job::Convert => {
+            convert::convert_outbound(&library).map(|pages| print_result(&Ok(Report { pages, ..Report::default() })))
+        }
         Job::Preview(page) => preview::render(&library, page).map(|()| print_result(&Ok(Report::default()))),
         Job::Send(settings) => session::run(&library, &settings, true, is_orphan),
         Job::Receive(settings) => session::run(&library, &settings, false, is_orphan),

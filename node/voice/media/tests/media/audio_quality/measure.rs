@@ -328,7 +328,7 @@ fn maximum(values: &[f64]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strowger_kit::audio::source::{PACKET_SAMPLES, AudioSource, announcements};
+    use strowger_kit::audio::source::{AudioSource, PACKET_SAMPLES, announcements};
 
     /// Feeds four seconds of audio to a meter, in packets without delay.
     fn play(audio: impl Fn(u64) -> i16, meter: &mut Meter) {

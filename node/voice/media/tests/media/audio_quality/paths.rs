@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strowger_media::{Codec, LegKey};
 
-use super::testbed::{Sink, Testbed};
 use super::measure::{Meter, SpeechReport, ToneReport};
+use super::testbed::{Sink, Testbed};
 use strowger_kit::audio::source::announcements;
 
 /// The just-noticeable difference in loudness is about 1 dB.

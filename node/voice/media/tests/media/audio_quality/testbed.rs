@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use strowger_media::{Codec, Engine, EngineConfig, LegKey, LegMedia, RecordingChunk, RecordingKey, SimulatedEngine};
 
-use super::measure::{Meter, Block, SpeechMeter, ToneMeter};
+use super::measure::{Block, Meter, SpeechMeter, ToneMeter};
 use strowger_kit::audio::codec::PhoneCodec;
-use strowger_kit::audio::source::{Clock, PACKET_SAMPLES, RATE, SAMPLE_NS, AudioSource};
+use strowger_kit::audio::source::{AudioSource, Clock, PACKET_SAMPLES, RATE, SAMPLE_NS};
 
 /// Addresses that no other test uses, because RTCP goes to the port after the phones' port.
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));

@@ -12,7 +12,7 @@ use sha1::Sha1;
 use sha2::{Digest, Sha256};
 use strowger_media::{Codec, Engine, LegKey, LegMedia, WebRtcParams};
 
-use crate::common::{TIMEOUT, Phone, engine, local};
+use crate::common::{Phone, TIMEOUT, engine, local};
 
 /// Datagram counts for RTP with RTCP, STUN and DTLS. SIP fuzzing makes up the rest of a million
 /// (`node/voice/sip/tests/sip/parser.rs`).

@@ -59,7 +59,8 @@ fn phone_offers_are_answered_per_srtp_policy() {
     let clear = (Ok(None), Ok(None), Err(OfferRejection::SrtpRequired));
     let optional = |suite| (Ok(None), Ok(Some(suite)), Ok(Some(suite)));
     let mandatory = |suite| (Err(OfferRejection::SrtpDisabled), Ok(Some(suite)), Ok(Some(suite)));
-    let unknown = (Err(OfferRejection::SrtpDisabled), Err(OfferRejection::NoCommonSuite), Err(OfferRejection::SrtpRequired));
+    let unknown =
+        (Err(OfferRejection::SrtpDisabled), Err(OfferRejection::NoCommonSuite), Err(OfferRejection::SrtpRequired));
     for (case, lines, expected) in [
         ("no encryption", vec![avp], clear),
         ("baresip, srtp", vec![avp, &cm80], optional(AesCm80)),

@@ -13,7 +13,7 @@ use strowger_model::ids::LegId;
 use strowger_sip::sdp::T38Params;
 use strowger_supervisor::task;
 
-use super::{ReofferReason, LegEntry, accept_pending_offer, report_event, send_offer};
+use super::{LegEntry, ReofferReason, accept_pending_offer, report_event, send_offer};
 use crate::Shared;
 use crate::audio::playback::leg_key;
 use crate::audio::session::MediaSession;
@@ -55,7 +55,8 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
 
 /// False if the leg has ended meanwhile.
 fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
-    let attach_modem = |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
+    let attach_modem =
+        |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
     shared.legs.with_entry(leg, attach_modem).flatten().is_some()
         && shared.engine.attach_modem(leg_key(leg), Arc::clone(link)).is_ok()
 }

@@ -52,8 +52,9 @@ impl Servers {
         let groups = self.list.chunk_by(|a, b| a.priority == b.priority);
         let servers = groups.flat_map(|group| {
             // A server with weight 0 keeps a very small chance of being first (RFC 2782).
-            let choices =
-                group.iter().map(|server| WeightedEntry { value: server, weight: 1 + 1_000 * u32::from(server.weight) });
+            let choices = group
+                .iter()
+                .map(|server| WeightedEntry { value: server, weight: 1 + 1_000 * u32::from(server.weight) });
             let choices: Vec<WeightedEntry<&Server>> = choices.collect();
             let ordered = weighted_order(&choices, seed).into_iter().copied();
             ordered.collect::<Vec<&Server>>()
@@ -139,7 +140,11 @@ pub(super) async fn resolve_servers(
 }
 
 /// A host's SIP SRV records for this transport, and their TTL.
-async fn lookup_srv(resolver: &TokioResolver, host: &Host, protocol: Protocol) -> Result<(Vec<SRV>, Duration), NetError> {
+async fn lookup_srv(
+    resolver: &TokioResolver,
+    host: &Host,
+    protocol: Protocol,
+) -> Result<(Vec<SRV>, Duration), NetError> {
     let service = match protocol {
         Protocol::Udp => "_sip._udp",
         Protocol::Tls => "_sips._tcp",
@@ -208,7 +213,11 @@ async fn resolve_targets(
 }
 
 /// The A and AAAA addresses of a name, and their TTL.
-async fn lookup_addresses(resolver: &TokioResolver, name: &str, port: u16) -> Result<(Vec<SocketAddr>, Duration), String> {
+async fn lookup_addresses(
+    resolver: &TokioResolver,
+    name: &str,
+    port: u16,
+) -> Result<(Vec<SocketAddr>, Duration), String> {
     let name = qualify(name);
     let (ipv4, ipv6) = join(resolver.ipv4_lookup(name.as_str()), resolver.ipv6_lookup(name.as_str())).await;
     let empty_error = match &ipv4 {

@@ -56,7 +56,8 @@ async fn port_and_transport_select_the_records() {
     ] {
         let servers = resolve(&server, target, None).await;
         let servers = servers.map(|found| found.servers);
-        let actual = servers.map_or_else(|reason| reason, |servers| describe(servers.protocol, &servers.ordered_addresses(0)));
+        let actual =
+            servers.map_or_else(|reason| reason, |servers| describe(servers.protocol, &servers.ordered_addresses(0)));
         assert_eq!(actual, expected, "{target}");
     }
 }

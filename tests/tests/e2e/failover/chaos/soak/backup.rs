@@ -5,15 +5,15 @@ use std::fs;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::daemon::{Daemon, run_subcommand};
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
 use super::stored::Stored;
 use super::workload::Audit;
-use crate::backup::continuous::{Offsite, wait_archived, assert_success};
+use crate::backup::continuous::{Offsite, assert_success, wait_archived};
 use crate::backup::snapshot::path_str;
 
 /// The documented recovery point objective.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use strowger_tests::netns_cluster::nth_phone_ip;
-use strowger_tests::phone::{Phone, Policy, CallView};
+use strowger_tests::phone::{CallView, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::MINUTE;
@@ -27,11 +27,12 @@ pub struct Campaign {
 
 impl Campaign {
     pub fn new() -> Self {
-        let [carrier, agents] = [(11, RING_TIME, Some(TALK_TIME)), (12, Duration::ZERO, None)].map(|(host, after, talk_time)| {
-            let phone = Phone::at((nth_phone_ip(host), 5_070).into(), "all", "", 880);
-            phone.set_policy(Policy::Answer { after, talk_time });
-            phone
-        });
+        let [carrier, agents] =
+            [(11, RING_TIME, Some(TALK_TIME)), (12, Duration::ZERO, None)].map(|(host, after, talk_time)| {
+                let phone = Phone::at((nth_phone_ip(host), 5_070).into(), "all", "", 880);
+                phone.set_policy(Policy::Answer { after, talk_time });
+                phone
+            });
         Self { carrier, agents, leads: Vec::new(), calls: BTreeMap::new() }
     }
 

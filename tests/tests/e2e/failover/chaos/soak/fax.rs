@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use serde_json::Value;
+use strowger_tests::binaries;
 use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip, service};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 use super::SURVIVOR;
 use super::stored::{Stored, digest};

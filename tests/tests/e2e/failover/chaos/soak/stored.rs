@@ -17,7 +17,8 @@ pub struct Stored(pub BTreeMap<&'static str, Vec<Value>>);
 impl Stored {
     pub fn read(api: &Api) -> Self {
         let conversations = paged(api, "interactions?state=all&limit=200", "before", "id");
-        let transcript = |conversation: &Value| list(api, &format!("interactions/{}/messages", field(conversation, "id")));
+        let transcript =
+            |conversation: &Value| list(api, &format!("interactions/{}/messages", field(conversation, "id")));
         let messages = conversations.iter().flat_map(transcript).collect();
         let mut recordings = paged(api, "recordings?last=200", "before", "cursor");
         let mut voicemails: Vec<Value> = MAILBOXES.flat_map(|name| list(api, &format!("mailboxes/{name}"))).collect();

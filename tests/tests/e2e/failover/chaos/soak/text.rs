@@ -7,13 +7,13 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
 use serde_json::{Value, json};
-use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
+use strowger_tests::binaries;
 use strowger_tests::channel_failover::Remote;
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::node_number;
 use strowger_tests::mock_server::{Response, serve, serve_http};
+use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::binaries;
 
 use super::SURVIVOR;
 use super::stored::Stored;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::api::Api;
+use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::poll::{DEADLINE, poll_until};
 
 use super::SURVIVOR;

@@ -6,13 +6,14 @@ use strowger_formats::document::{Cell, Document, Section, Table};
 use strowger_model::ivr::speech::Language;
 use strowger_service::reader::Reader;
 
-use super::{column_headers, label, format_local, row};
+use super::{column_headers, format_local, label, row};
 
 /// Fills the document with the details of one call, which is already masked.
 pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, language: Language) {
     let (t, zone) = (translator(language), reader.zone());
-    let time =
-        |at: Option<&Timestamp>| Cell::new(at.map_or_else(|| NONE.to_owned(), |at| format_local(at, &zone, "%H:%M:%S")));
+    let time = |at: Option<&Timestamp>| {
+        Cell::new(at.map_or_else(|| NONE.to_owned(), |at| format_local(at, &zone, "%H:%M:%S")))
+    };
     let text = |text: Option<&String>| Cell::new(text.map_or(NONE, String::as_str));
     let timeline = call.segments.iter().map(|segment| {
         vec![

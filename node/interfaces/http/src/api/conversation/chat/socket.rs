@@ -52,7 +52,12 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
     event_loop(socket, &context, visitor, &hello).await
 }
 
-async fn event_loop(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visitor, hello: &Hello) -> Result<(), Disconnect> {
+async fn event_loop(
+    socket: &mut WebSocket,
+    context: &NodeContext,
+    mut visitor: Visitor,
+    hello: &Hello,
+) -> Result<(), Disconnect> {
     let mut reporter = Reporter::new(context, hello.page.as_deref());
     let (mut last_received, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
     let mut bucket_empty_at = Instant::now();

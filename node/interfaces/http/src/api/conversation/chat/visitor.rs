@@ -203,7 +203,8 @@ impl Visitor {
         if comment.trim().is_empty() {
             return Ok(());
         }
-        let (sender, dedup) = (MessageSender::Note(SURVEY_AUTHOR.to_owned()), Some(format!("{SURVEY_AUTHOR} {}", row.id)));
+        let (sender, dedup) =
+            (MessageSender::Note(SURVEY_AUTHOR.to_owned()), Some(format!("{SURVEY_AUTHOR} {}", row.id)));
         self.act(row.id, ConversationAction::Send { sender, content: MessageContent::text(comment), dedup }).await
     }
 

@@ -44,7 +44,9 @@ impl Visitor {
         let bytes = read_body(body).await?;
         let (media_type, extension) = match image_type(&bytes) {
             Some(media_type @ "image/jpeg") => (media_type, "jpg"),
-            Some(media_type @ ("image/png" | "image/gif" | "image/webp")) => (media_type, media_type.trim_start_matches("image/")),
+            Some(media_type @ ("image/png" | "image/gif" | "image/webp")) => {
+                (media_type, media_type.trim_start_matches("image/"))
+            }
             _ => {
                 return Err(refused("the file is not a supported picture", "send a PNG, JPEG, GIF or WebP file"));
             }
@@ -89,8 +91,7 @@ async fn read_body(body: Body) -> Result<Bytes, ApiError> {
 /// Derives the extension from the content, so that an agent's download can only open as an image.
 fn file_name(client_name: &str, extension: &str) -> String {
     let stem = client_name.rsplit_once('.').map_or(client_name, |(stem, _)| stem);
-    let stem: String =
-        stem.chars().filter(|c| c.is_alphanumeric() || " -_()".contains(*c)).take(100).collect();
+    let stem: String = stem.chars().filter(|c| c.is_alphanumeric() || " -_()".contains(*c)).take(100).collect();
     match stem.trim() {
         "" => format!("picture.{extension}"),
         stem => format!("{stem}.{extension}"),
