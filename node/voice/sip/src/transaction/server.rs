@@ -218,7 +218,9 @@ impl ServerTx {
             }
             // Timer H stays queued after the ACK, so it counts only while the rejection is unacknowledged.
             TransactionTimer::Timeout => self.state == State::Completed,
-            TransactionTimer::Terminate => true,
+            // Armed only after a final response. On an open transaction it is left over from one with the same key,
+            // whose leg has since left this node and returned.
+            TransactionTimer::Terminate => !self.is_open(),
         }
     }
 

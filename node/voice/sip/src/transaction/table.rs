@@ -492,4 +492,31 @@ mod tests {
         assert!(others.count() > 90);
         assert!(is_admitted(TRUSTED, 0) && !is_admitted(1, limits::TRANSACTIONS_MAX));
     }
+
+    #[test]
+    fn restored_invite_survives_the_timers_of_its_predecessor() {
+        let text = "INVITE sip:a@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bKx\r\n\
+                    From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
+                    Contact: <sip:a@10.0.0.1>\r\nMax-Forwards: 70\r\n\r\n";
+        let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
+            panic!("not a request: {text}");
+        };
+        let (table, io) = (TransactionTable::new(Intervals::default()), MockIo::default());
+        let (key, request) = (TransactionKey::for_request(&request), Arc::new(request));
+        let address = SocketAddr::from(([192, 0, 2, 1], 5_060));
+        let arrive = || table.on_request(&io, &key, &request, Flow::udp(address, address));
+        assert!(matches!(arrive(), Arrival::New));
+        assert!(table.respond(&io, &key, 200, Bytes::new()));
+        let stale = std::mem::take(&mut *io.timers.lock());
+        assert!(!stale.is_empty());
+
+        table.remove_answered(&key);
+        assert!(matches!(arrive(), Arrival::New));
+        for timer in stale {
+            if let TimerEvent::Server(key, kind) = timer {
+                table.on_server_timer(&io, &key, kind);
+            }
+        }
+        assert!(table.respond(&io, &key, 200, Bytes::new()), "the restored INVITE can still be answered");
+    }
 }
