@@ -256,6 +256,27 @@ struct Tables {
     restricted_networks: Vec<(Network, SourceRestriction)>,
     sources: HashMap<IpAddr, Source>,
     flows: HashMap<SocketAddr, KnownFlow>,
+    source_sweep: Sweep,
+    flow_sweep: Sweep,
+}
+
+/// Rations the scans of a full table. Otherwise each packet of a spoofed flood would scan it while holding the lock.
+#[derive(Default)]
+struct Sweep {
+    last: Option<Instant>,
+}
+
+impl Sweep {
+    const INTERVAL: Duration = Duration::from_secs(1);
+
+    /// Whether a scan may start now.
+    fn try_start(&mut self, now: Instant) -> bool {
+        let is_due = self.last.is_none_or(|last| now.saturating_duration_since(last) >= Self::INTERVAL);
+        if is_due {
+            self.last = Some(now);
+        }
+        is_due
+    }
 }
 
 pub(super) struct FloodGuard {
@@ -303,12 +324,12 @@ impl FloodGuard {
     /// Marks this address and port as a known flow until `until`.
     pub(super) fn mark_known(&self, remote: SocketAddr, now: Instant, until: Instant) {
         let mut tables = self.tables.lock();
-        let flows = &mut tables.flows;
+        let Tables { flows, flow_sweep, .. } = &mut *tables;
         if let Some(known) = flows.get_mut(&remote) {
             known.until = known.until.max(until);
             return;
         }
-        if flows.len() >= limits::KNOWN_FLOWS_MAX {
+        if flows.len() >= limits::KNOWN_FLOWS_MAX && flow_sweep.try_start(now) {
             flows.retain(|_, known| known.until > now);
         }
         if flows.len() < limits::KNOWN_FLOWS_MAX {
@@ -388,11 +409,13 @@ impl Tables {
         let mut key = ip;
         if !sources.contains_key(&ip) && sources.len() >= limits::RATE_SOURCES_MAX {
             // A source that has been idle this long has full buckets, so evicting it gives it no extra budget.
-            sources.retain(|_, source| {
-                let last_seen = source.buckets.refilled_at.max(source.known_flows.refilled_at);
-                let idle = now.saturating_duration_since(last_seen);
-                idle.as_secs_f64() < BURST_S
-            });
+            if self.source_sweep.try_start(now) {
+                sources.retain(|_, source| {
+                    let last_seen = source.buckets.refilled_at.max(source.known_flows.refilled_at);
+                    let idle = now.saturating_duration_since(last_seen);
+                    idle.as_secs_f64() < BURST_S
+                });
+            }
             if sources.len() >= limits::RATE_SOURCES_MAX {
                 key = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
             }
@@ -573,5 +596,23 @@ mod tests {
         assert!(single.contains("127.0.0.50".parse().expect("valid")));
         assert!(!single.contains("127.0.0.51".parse().expect("valid")));
         assert_eq!(Network::parse("10.0.0.0/33"), None);
+    }
+
+    #[test]
+    fn full_source_table_is_scanned_once_per_interval() {
+        let (mut tables, start) = (Tables::default(), Instant::now());
+        let mut addresses = (1..).map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits)));
+        for ip in addresses.by_ref().take(limits::RATE_SOURCES_MAX) {
+            tables.source(ip, start);
+        }
+        let idle = start + Duration::from_secs_f64(BURST_S);
+        let mut is_tracked = |now| {
+            let ip = addresses.next().expect("an unused address");
+            tables.source(ip, now);
+            tables.sources.contains_key(&ip)
+        };
+        assert!(!is_tracked(idle - Sweep::INTERVAL / 2), "no source is idle yet");
+        assert!(!is_tracked(idle), "the last scan was too recent");
+        assert!(is_tracked(idle + Sweep::INTERVAL));
     }
 }
