@@ -306,6 +306,10 @@ impl Interfaces {
             if let Err(reason) = kernel.add_or_renew(address, nic.index).await {
                 warn!(code = "SW0107", %address, %reason, "cannot renew service address");
             }
+            // It may have been removed or yielded meanwhile, and the renewal would have added it again.
+            if !self.added.lock().contains_key(&address) {
+                self.remove(address, nic).await;
+            }
         }
     }
 
