@@ -21,9 +21,9 @@ build() {
 
 build .
 if [ $# -gt 0 ]; then
-    mkdir -p "$work/source/node/media/examples"
+    # That commit's own replay example matches its media API.
+    mkdir "$work/source"
     git archive "$1" | tar -xm -C "$work/source"
-    cp -r node/voice/media/examples/replay "$work/source/node/media/examples"
     # In a shared target directory, cargo would mistake one tree's crates for the other's.
     target=$target/bench-audio build "$work/source"
 fi
