@@ -6,13 +6,13 @@
 
 mod actor;
 mod admission;
-mod announcing;
+mod announcements;
 mod audio;
 mod dtmf;
 mod dtmf_sender;
-mod ending;
 mod ivr;
 mod recording;
+mod teardown;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -24,8 +24,8 @@ use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, rec
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegState};
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId, NodeId};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::ivr::speech::{Announcement, DtmfDigit};
 use strowger_model::ports::RequestId;
 use strowger_state::{SharedState, State};
 use strowger_supervisor::task;

@@ -7,7 +7,7 @@
 //! others, both woken through [`wake`]. No call waits for an agent, queue or trunk actor.
 
 pub mod agent;
-pub mod arrivals;
+pub mod arrival_limiter;
 pub mod call;
 pub mod call_limiter;
 pub mod call_registry;

@@ -47,7 +47,7 @@ pub trait Membership: Send + Sync + 'static {
     fn lease_valid(&self) -> bool;
 
     /// Invalidates the lease that this node held when it was declared down at `declared`.
-    fn surrender_lease(&self, declared: TimeMs);
+    fn relinquish_lease(&self, declared: TimeMs);
 
     /// Whether this node believes that it is the leader.
     fn is_leader(&self) -> bool;
@@ -103,7 +103,7 @@ impl ClusterJobs {
         match row {
             Some((true, _, stored)) if stored == witness => return,
             // With its old lease it would come up, only to be declared down again.
-            Some((false, declared, _)) => self.cluster.surrender_lease(declared),
+            Some((false, declared, _)) => self.cluster.relinquish_lease(declared),
             Some(_) | None => {}
         }
         if !self.cluster.lease_valid() {

@@ -13,10 +13,10 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause, Codec};
 use strowger_model::command::Observation;
 use strowger_model::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::recording::RecordedLegs;
 use strowger_model::srtp::MediaKind;
@@ -227,8 +227,8 @@ pub trait Legs: Send + Sync + 'static {
     /// False while this node has no lease, and so must not signal for its calls.
     fn can_signal(&self) -> bool;
 
-    /// Whether anything has been received from a leg's far end: audio, DTMF, or a report on our audio. For a caller who
-    /// is not a guest, it is the ACK of our answer. The actor is woken when that happens.
+    /// Whether anything has been received from a leg's far end: audio, DTMF, or an RTCP receiver report. For a caller
+    /// who is not a guest, it is the ACK of our answer. The actor is woken when that happens.
     fn has_remote_activity(&self, _leg: LegId) -> bool {
         true
     }

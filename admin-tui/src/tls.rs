@@ -228,7 +228,7 @@ mod tests {
     use crate::client::Client;
     use crate::endpoint::Access;
     use crate::error::Exit;
-    use crate::stream::EventStream;
+    use crate::event_stream::EventStream;
 
     struct Authority {
         der: CertificateDer<'static>,

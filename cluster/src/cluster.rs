@@ -20,7 +20,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::commits::CommitHistogram;
+use crate::commit_latency::CommitHistogram;
 use crate::compatibility::Build;
 use crate::config::ClusterConfig;
 use crate::core::{self, Core};
@@ -31,7 +31,7 @@ use crate::limits;
 use crate::liveness::{Peers, crash_detector, election, silence};
 use crate::proposal_queue::ProposalQueue;
 use crate::propose::{ProposalOrigin, ProposalPriority};
-use crate::raft::backlog::MatchIndexes;
+use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::network::Network;
@@ -243,9 +243,9 @@ impl Cluster {
         self.core.lease_valid()
     }
 
-    /// Gives up the lease, once for each `verdict`, because this node was declared down.
-    pub fn surrender_lease(&self, verdict: u64) {
-        self.core.leases.surrender(verdict, strowger_lease::BootTime::now());
+    /// Relinquishes the lease, once for each `declaration` that this node is down.
+    pub fn relinquish_lease(&self, declaration: u64) {
+        self.core.leases.relinquish(declaration, strowger_lease::BootTime::now());
     }
 
     /// Whether this node may act: it holds both the leader's lease and the heartbeat lease. The latter is short, and
@@ -308,7 +308,7 @@ impl Cluster {
     }
 
     /// Members that this node has seen return without data they had acknowledged. They are fenced.
-    pub fn amnesiac_nodes(&self) -> Vec<NodeNumber> {
+    pub fn nodes_with_data_loss(&self) -> Vec<NodeNumber> {
         self.core.peers_with_lost_data.lock().iter().copied().collect()
     }
 
@@ -673,7 +673,7 @@ fn spawn_tasks(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("lease-check", core, core::check_leases_and_clocks);
     spawn("store-faults", core, core::watch_store_errors);
     spawn("availability", core, availability::report_periodically);
-    spawn("log-compaction", core, crate::raft::size::enforce_limit);
+    spawn("log-compaction", core, crate::raft::log_size::enforce_limit);
     spawn("disk-stalls", core, core::watch_disk_stalls);
     spawn("learner-promotion", core, membership::promote_learners);
     spawn("peer-discovery", core, membership::announce_self);

@@ -48,7 +48,7 @@ impl Timing {
     };
 
     /// For test clusters that share two cores with many others. A killed node still fails over immediately.
-    pub const STRETCHED: Self = Self {
+    pub const RELAXED: Self = Self {
         election_min: Duration::from_millis(1_000),
         election_max: Duration::from_millis(2_000),
         heartbeat: Duration::from_millis(300),

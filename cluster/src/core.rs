@@ -17,7 +17,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::availability::Availability;
 use crate::cluster::PeerHandler;
-use crate::commits::CommitHistogram;
+use crate::commit_latency::CommitHistogram;
 use crate::config::ClusterConfig;
 use crate::event::{ClusterEvent, ClusterStats, FenceReason, Liveness};
 use crate::identity::Identity;
@@ -25,9 +25,9 @@ use crate::limits;
 use crate::liveness::clocks::ClockConverter;
 use crate::liveness::crash_detector::Watcher;
 use crate::liveness::election::Position;
-use crate::liveness::{BootTime, Peers, silence, succession};
+use crate::liveness::{BootTime, Peers, previous_leases, silence};
 use crate::proposal_queue::ProposalQueue;
-use crate::raft::backlog::MatchIndexes;
+use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
 use crate::raft::{Raft, StoredMembership, wall_clock_ms};
@@ -477,7 +477,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     let mut last_step_down: Option<Instant> = None;
     while core.next_tick_even_if_fenced(&mut ticks).await {
         if core.leader() != Some(core.node) {
-            core.peers.clear_lease_verdicts();
+            core.peers.clear_lease_expiries();
             // The new leader watches the clocks now.
             alarmed.clear();
             // Every leader change emits an event, and there is nothing to check until then.
@@ -487,7 +487,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         let now = BootTime::now();
         core.confirm_if_single_voter(now);
         core.revalidate_as_leader();
-        succession::poll_voters(&core).await;
+        previous_leases::poll_voters(&core).await;
         // Read again, because the poll may have taken a round trip.
         let now = BootTime::now();
         for member in core.members() {

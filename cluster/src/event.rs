@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use strowger_port::{IncarnationNumber, NodeNumber};
 
-use crate::commits::CommitStats;
+use crate::commit_latency::CommitStats;
 
 /// Whether a peer is alive, as far as this node knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

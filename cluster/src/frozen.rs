@@ -13,8 +13,8 @@ use strowger_port::{NodeNumber, Proposal};
 use crate::amnesia::{AmnesiaReport, AmnesiaResponse, HighWaterMark};
 use crate::identity::{BootstrapReply, BootstrapRequest, Identity, JoinToken};
 use crate::liveness::election::Position;
+use crate::liveness::previous_leases::SinceOtherLeader;
 use crate::liveness::silence::SilenceQuery;
-use crate::liveness::succession::SinceOtherLeader;
 use crate::membership::{Hello, HelloResponse};
 use crate::propose::ProposalPriority;
 use crate::propose::ProposalResult;
@@ -27,7 +27,7 @@ use crate::repair::source::{RepairPeer, RepairRequest, RepairSnapshot};
 use crate::store::{decode, encode};
 use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::StreamKind;
-use crate::{admission, copy};
+use crate::{admission, online_copy};
 
 struct ListingBuilder(Listing);
 
@@ -54,7 +54,7 @@ fn on_disk_encodings_are_stable() {
         .with::<AppliedPosition>("Applied")
         .with::<InstallMarker>("Installing")
         .with::<Chunk>("Chunk")
-        .with::<copy::CopyPosition>("Taken")
+        .with::<online_copy::CopyPosition>("Taken")
         .with::<admission::JoinTokenRow>("Token")
         .with::<Identity>("Identity")
         .with::<HighWaterMark>("Seen")

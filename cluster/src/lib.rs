@@ -16,14 +16,14 @@
 //! | `liveness` | crash detector, leases, forced elections, clock offsets |
 //! | `pre_auth` | limits unauthenticated connections |
 //! | `clock` | cluster time |
-//! | [`commits`] | commit latency histogram |
+//! | [`commit_latency`] | commit latency histogram |
 //! | `admission`, `membership` | which nodes may join, which nodes vote |
 //! | `ca_rotation` | staged rotation of the cluster CA |
 //! | `compatibility` | which builds may share a cluster |
 //! | `amnesia` | fences nodes that have lost acknowledged data |
 //! | `availability` | whether a node is fenced or catching up |
 //! | [`scrub`], [`repair`] | detect corruption, and replace a corrupt store with the leader's |
-//! | [`copy`] | online copy of all rows as of one entry |
+//! | [`online_copy`] | online copy of all rows as of one entry |
 //! | [`log_copy`] | reads committed entries for a continuous backup |
 //! | [`journal`] | the keys of changed rows, for derived copies |
 //! | `wipe` | physically erases deleted data |
@@ -33,13 +33,12 @@ mod admission;
 mod amnesia;
 mod availability;
 mod ca_rotation;
-mod changes;
+mod change_watch;
 mod clock;
 pub mod cluster;
-pub mod commits;
+pub mod commit_latency;
 mod compatibility;
 pub mod config;
-pub mod copy;
 mod core;
 mod cpu_load;
 pub mod error;
@@ -53,6 +52,7 @@ mod liveness;
 pub mod log_copy;
 mod membership;
 pub mod offline;
+pub mod online_copy;
 mod pre_auth;
 mod proposal_queue;
 mod propose;

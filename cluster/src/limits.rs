@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 pub use strowger_lease::limits::{
-    CLOCK_OFFSET_MAX_MS, HEARTBEAT_INTERVAL, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, VERDICT_HOLD,
+    CLOCK_OFFSET_MAX_MS, CRASH_HOLD_DOWN, HEARTBEAT_INTERVAL, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL,
 };
 
 /// While this much of its lease remains, a node skips every second renewal. Only the long leases for hosts with few

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use strowger_port::Proposal;
 
 use crate::cluster::Cluster;
-use crate::copy::CopyPosition;
 use crate::error::StoreError;
+use crate::online_copy::CopyPosition;
 use crate::raft::{Entry, LogId, Payload};
 
 /// A log entry with commands for the state machine.

@@ -31,7 +31,7 @@ impl Scrub {
         is_readable: fn(Table, &[u8], &[u8]) -> bool,
     ) -> Result<bool, StoreError> {
         self.verify(cluster, is_readable).inspect_err(|error| {
-            if error.is_corruption() && cluster.is_dispensable() {
+            if error.is_corruption() && cluster.has_quorum_without_self() {
                 cluster.core.store.error_latch().raise(error);
             }
         })
@@ -79,7 +79,7 @@ impl Cluster {
     }
 
     /// True if the other healthy voters form a quorum.
-    fn is_dispensable(&self) -> bool {
+    fn has_quorum_without_self(&self) -> bool {
         let unavailable = self.unavailable_nodes();
         let mut voters = self.members();
         voters.retain(|member| member.role == Role::Voter);

@@ -20,8 +20,8 @@ const SLOW_PERIOD_MIN: Duration = Duration::from_millis(250);
 
 static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
-/// Lengthens this process's shortest intervals, for [`crate::Timing::STRETCHED`]. Most of a test cluster's CPU time
-/// would otherwise go to heartbeats and housekeeping.
+/// Lengthens this process's shortest intervals, for [`crate::Timing::RELAXED`]. Most of a test cluster's CPU time would
+/// otherwise go to heartbeats and housekeeping.
 pub fn slow_down() {
     IS_SLOW.store(true, Ordering::Relaxed);
 }

@@ -41,7 +41,7 @@ use strowger_platform::lookup::Lookups;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
-use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
+use strowger_platform::{bootstrap, fd_limit, limits, logging, systemd};
 use strowger_service::cluster::liveness;
 use strowger_service::conversation::{presence, presence_monitor};
 use strowger_service::desktop::softphone::WebPorts;
@@ -255,7 +255,7 @@ pub fn run(config: NodeConfig) -> Result<(), OperatorError> {
 
 async fn run_until_shutdown(config: NodeConfig) -> Result<(), OperatorError> {
     let mut signals = Signals::listen()?;
-    descriptors::raise_limit()?;
+    fd_limit::raise_limit()?;
     let hangups = signal(SignalKind::hangup()).map_err(start_error)?;
     strowger_supervisor::spawn_consumer("log-rotation", &(), hangups, |(), mut hangups| async move {
         while hangups.recv().await.is_some() {
@@ -310,9 +310,9 @@ impl Node {
         let started = Self::start_services(config, cluster.clone(), parts).await;
         if let Ok(node) = &started {
             let handlers = Handlers {
-                command: api::local::command,
-                start_temporary_assignment: api::local::start_temporary_assignment,
-                end_temporary_assignment: api::local::end_temporary_assignment,
+                command: api::in_process::command,
+                start_temporary_assignment: api::in_process::start_temporary_assignment,
+                end_temporary_assignment: api::in_process::end_temporary_assignment,
             };
             let _guard = node.background.handle().enter();
             strowger_cti::start(&node.context, &config.listen, feed, &cluster_wakes, handlers);
@@ -377,7 +377,7 @@ impl Node {
             media: EngineConfig {
                 workers: runtime::media_threads(),
                 ports: config.listen.rtp.clone(),
-                pairs_max: descriptors::fd_budget().rtp_pairs,
+                pairs_max: fd_limit::fd_budget().rtp_pairs,
                 kernel_relay: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
                 ..EngineConfig::default()
             },
@@ -433,7 +433,7 @@ impl Node {
         strowger_supervisor::spawn("crm-lookup", &screen_pop, move |screen_pop| {
             connector::screen_pop::run(screen_pop, lookup_wakes.clone())
         });
-        descriptors::alarm_if_low(&context.alarms);
+        fd_limit::alarm_if_low(&context.alarms);
         context.spawn("sip-certificate", move |context| Arc::clone(&sip_cert).run_renewal(context.alarms.clone()));
         context.provisioning.set_ports(strowger_site::phones::Ports {
             files: config.listen.provisioning,
@@ -637,8 +637,8 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn_job("segmentation", segmentation::run);
     context.spawn_job("campaigns", strowger_background::outbound::run);
     context.spawn_job("number-audit", strowger_background::outbound::number_audit::run);
-    context.spawn_job("erasure-search", strowger_background::gdpr::search::run);
-    context.spawn_job("erasure-wipe", strowger_background::gdpr::wipe::run);
+    context.spawn_job("erasure-search", strowger_background::gdpr::erasure::run);
+    context.spawn_job("erasure-wipe", strowger_background::gdpr::disk_purge::run);
     context.spawn_job("webhooks", webhooks::run);
     context.spawn_job("crm-writes", connector::write_back::run);
     context.spawn_job("case-actions", strowger_background::crm::case_actions::run);
@@ -695,10 +695,10 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     }
     // Leases are only safe if all nodes use the same timing, so this is not an operator setting.
     if cfg!(debug_assertions) && std::env::var_os("STROWGER_STRETCH_LEASES").is_some() {
-        settings.timing = Timing::STRETCHED;
+        settings.timing = Timing::RELAXED;
         strowger_cluster::ticker::slow_down();
     }
-    let files = descriptors::fd_budget().store_files;
+    let files = fd_limit::fd_budget().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
     settings.is_proposer_local = is_proposer_local;
     settings.encode_step = encode_clock_step;
@@ -728,7 +728,7 @@ fn sip_config(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
             trusted: networks.map(|net| Network::new(net.addr(), net.prefix_len())).collect(),
         },
         product: format!("Strowger/{}", strowger_platform::VERSION),
-        connections_max: descriptors::fd_budget().sip,
+        connections_max: fd_limit::fd_budget().sip,
         defer_bye_response: true,
         hep: config.log.hep.clone().map(|address| strowger_sip::trace::HepCollector {
             address,

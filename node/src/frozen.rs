@@ -9,7 +9,7 @@ use strowger_audio::recording::chunk::ChunkIndex;
 use strowger_kit::frozen::Listing;
 use strowger_model::encoding;
 use strowger_model::ports::FEATURE_LEVEL;
-use strowger_platform::peer::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
+use strowger_platform::peer_rpc::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
 use strowger_platform::secrets::DigestHashes;
 use strowger_telephony::failover::checkpoint::{Checkpoint, KeyedCheckpoint};
 use strowger_telephony::failover::peer_relay::PeerRelayMessage;

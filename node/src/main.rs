@@ -180,7 +180,7 @@ fn run(file: &Path) -> Result<(), OperatorError> {
 }
 
 #[cfg(test)]
-use strowger_tests::commands;
+use strowger_tests::doc_commands;
 
 #[cfg(test)]
 mod tests {
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        let all = commands::documented("strowgerd");
+        let all = doc_commands::documented("strowgerd");
         assert!(all.len() > 20, "found only {} documented commands", all.len());
         let failures = all.into_iter().filter_map(|documented| {
             let args = documented.args.iter().map(|arg| match arg.as_str() {

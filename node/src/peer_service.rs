@@ -15,7 +15,7 @@ use strowger_model::ports::NodeNumber;
 use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::limits;
-use strowger_platform::peer::{
+use strowger_platform::peer_rpc::{
     ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, REPORTING, SipMessages, status,
 };
 use strowger_sip::endpoint::Endpoint;

@@ -3,16 +3,16 @@
 mod capacity;
 pub mod conditions;
 pub mod documents;
-mod guard;
+mod guarded_stats;
 mod metric;
 pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use guard::{
-    EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
+pub use guarded_stats::{
+    EFFECT_ROUNDS, Load, MetricValue, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
-pub use metric::{BenchMetric, Notes, record, recorded};
+pub use metric::{BenchMetric, SectionResults, record, recorded};
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -50,7 +50,7 @@ pub fn scale_factor() -> f64 {
 
 /// Lets the running section finish, but excludes it from publication.
 pub fn withhold(reason: impl Into<String>) {
-    metric::notes().blockers.insert(reason.into());
+    metric::results().blockers.insert(reason.into());
 }
 
 /// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,

@@ -5,7 +5,7 @@
 //! RTCP, and do not follow a call to another address; use [`crate::concurrent_calls`] for that.
 
 mod media;
-pub mod timed;
+pub mod setup_latency;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};

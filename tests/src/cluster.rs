@@ -19,8 +19,8 @@ use crate::api::Api;
 use crate::network::Network;
 use crate::poll::{DEADLINE, eventually};
 use crate::process::{Process, run_to_completion, wait_for_exit};
+use crate::resource_usage;
 use crate::tone;
-use crate::usage;
 use crate::{binaries, daemon};
 
 /// The tone of the greeting in the test sites.
@@ -273,7 +273,7 @@ impl Cluster {
 
     /// Total CPU time of all nodes, in ms, at the kernel's 10 ms resolution.
     pub fn cpu_ms(&self) -> f64 {
-        let node_cpu_ms = |number: u64| usage::cpu_ms(self.pid(number));
+        let node_cpu_ms = |number: u64| resource_usage::cpu_ms(self.pid(number));
         (1..=self.ready.nodes).map(node_cpu_ms).sum()
     }
 

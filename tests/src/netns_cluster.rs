@@ -4,7 +4,7 @@
 //! Creating namespaces needs root. Without it, [`NetnsCluster::start`] reports the test as skipped.
 
 mod faults;
-pub mod machine;
+pub mod host_faults;
 pub mod site;
 
 use std::fs::File;

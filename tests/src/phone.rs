@@ -10,7 +10,7 @@ pub mod message;
 
 mod calls;
 mod core;
-mod link;
+mod transport;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

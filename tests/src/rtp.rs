@@ -15,9 +15,9 @@ use audio_codec::{Decoder, Encoder};
 pub use self::pump::RtpPump;
 pub(crate) use self::sdes::with_crypto;
 pub use self::sdes::{Decrypt, Srtp};
-use crate::arrival::{self, Arrival};
 use crate::phone::message::{audio_sdp, fax_sdp};
-use crate::stream::{Packet, StreamStats};
+use crate::rtp_stream::{Packet, StreamStats};
+use crate::rx_timestamp::{self, Arrival};
 use crate::{g711, tone};
 
 /// The standard G.711 packet time of 20 ms.
@@ -134,7 +134,7 @@ impl Audio {
         if let Some(pump) = pump {
             pump.serve(socket, worker_state);
         } else {
-            arrival::enable_timestamps(&socket);
+            rx_timestamp::enable_timestamps(&socket);
             std::thread::spawn(move || run(&socket, &worker_state));
         }
         Self { address, shared }
@@ -363,7 +363,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         // A zero timeout would block forever.
         let wait = (due - now).max(Duration::from_millis(1));
         socket.set_read_timeout(Some(wait)).expect("non-zero timeout");
-        if let Some(arrival) = arrival::receive(socket, &mut buffer) {
+        if let Some(arrival) = rx_timestamp::receive(socket, &mut buffer) {
             let packet = &buffer[..arrival.length];
             let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
             match &mut state.fax {

@@ -15,16 +15,16 @@ mod demo;
 mod desktop;
 mod dry_run;
 mod emergency;
-mod entry;
 #[cfg(debug_assertions)]
 pub mod failpoint;
 mod fax;
-mod isolation;
 mod ivr;
 mod machine;
 mod operations;
 mod outbound;
+mod panic_isolation;
 mod pbx;
+mod persistence;
 mod quality;
 mod recording;
 mod security;

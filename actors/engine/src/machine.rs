@@ -27,7 +27,7 @@ use strowger_state::{SharedState, State, Wake, WakeSink};
 
 use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
-use crate::isolation::isolate;
+use crate::panic_isolation::isolate;
 
 /// The source of [`Changes`]. The observer is notified only once the entry can no longer panic.
 struct ChangedKeys {

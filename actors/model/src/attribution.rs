@@ -13,7 +13,7 @@ use crate::ids::{AgentId, CampaignName, ClientName, QueueName};
 use crate::pbx::transfer::{HandlingPeriod, Transfer};
 use crate::recording::RecordingRow;
 use crate::site::Site;
-use crate::statistics::counted::CountedEvent;
+use crate::statistics::counted_event::CountedEvent;
 use crate::statistics::counters::StatsEvent;
 use crate::time::TimeMs;
 
@@ -131,7 +131,7 @@ impl CallRow {
             campaign: task.map(|task| &task.campaign),
             campaign_queue: task.and_then(|task| task.queue.as_ref()),
             last_queue: self.queue_entry.as_ref().map(|entry| &entry.queue),
-            reached_queue: outage.and_then(|encounter| encounter.queue.as_ref()),
+            reached_queue: outage.and_then(|matched| matched.queue.as_ref()),
             placed_by: self.placed_by.as_ref(),
             agent: self.agent.as_ref(),
             transfers: &self.transfers,
@@ -162,7 +162,7 @@ impl CdrRow {
             campaign: self.task.as_ref().map(|task| &task.campaign),
             campaign_queue: self.campaign_queue.as_ref(),
             last_queue: self.queue.as_ref(),
-            reached_queue: outage.and_then(|encounter| encounter.queue.as_ref()),
+            reached_queue: outage.and_then(|matched| matched.queue.as_ref()),
             placed_by: outbound.and_then(|counted| counted.agent.as_ref()),
             agent: self.agent.as_ref(),
             transfers: &self.transfers,

@@ -8,8 +8,7 @@ mod caller;
 pub mod cdr;
 pub mod control;
 pub mod data;
-pub mod external;
-mod flow;
+pub mod external_leg;
 mod forward;
 mod guest;
 pub mod hangup_prompt;
@@ -18,6 +17,7 @@ pub mod quality;
 mod queue_entry;
 pub mod reconcile;
 pub mod segment;
+mod sip_flow;
 pub mod stage;
 pub mod stages;
 
@@ -28,12 +28,12 @@ use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 pub use self::caller::{Caller, PresentedCallerId};
-pub use self::flow::{FlowRef, LegTarget, Transport};
 pub use self::forward::{ForwardInfo, ForwardReason, ForwardTargets, Forwarder};
 pub use self::guest::{AckProof, GuestState};
 pub use self::queue_entry::{ExitCause, Offer, QueueEntry, QueueExit, SkippedAgent};
+pub use self::sip_flow::{FlowRef, LegTarget, Transport};
 use crate::acd::monitoring::CallMonitor;
-use crate::acd::outage::OutageEncounter;
+use crate::acd::outage::OutageMatch;
 use crate::acd::survey::Survey;
 use crate::acd::wait_reason::WaitReason;
 use crate::breaker::dial::AutoDial;
@@ -55,7 +55,7 @@ use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
 use crate::site::RecordRule;
 use crate::srtp::MediaKind;
-use crate::statistics::counted::CountedEvent;
+use crate::statistics::counted_event::CountedEvent;
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -274,7 +274,7 @@ pub struct LegRow {
     pub is_secure: bool,
     /// Set for an external number that rings for Follow Me, a ring group or an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub external: Option<Box<external::ExternalLeg>>,
+    pub external: Option<Box<external_leg::ExternalLeg>>,
     /// A campaign's trunk leg that its owner ended without having built an INVITE.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_unsent: bool,
@@ -466,7 +466,7 @@ pub struct CallRow {
     pub hangup_prompt: Option<HangupPrompt>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outage: Option<OutageEncounter>,
+    pub outage: Option<OutageMatch>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
     /// The leg that a limit is about to end, while the warning tone plays.

@@ -13,7 +13,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 pub use strowger_types::CONTACT_KIND;
-use strowger_types::wire;
+use strowger_types::api_ids;
 
 use self::name::Name;
 
@@ -96,7 +96,7 @@ macro_rules! minted_id {
             }
         }
 
-        impl From<$name> for wire::$name {
+        impl From<$name> for api_ids::$name {
             fn from(id: $name) -> Self {
                 Self(id.to_string())
             }
@@ -171,7 +171,7 @@ impl fmt::Debug for NodeId {
     }
 }
 
-impl From<NodeId> for wire::NodeId {
+impl From<NodeId> for api_ids::NodeId {
     fn from(id: NodeId) -> Self {
         Self(id.to_string())
     }
@@ -261,7 +261,7 @@ impl CustomerId {
     }
 }
 
-impl From<&CustomerId> for wire::CustomerId {
+impl From<&CustomerId> for api_ids::CustomerId {
     fn from(id: &CustomerId) -> Self {
         id.as_str().into()
     }

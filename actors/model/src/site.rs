@@ -3,6 +3,7 @@
 
 mod account;
 mod attendant;
+mod call_limit;
 mod callback;
 mod campaign;
 mod campaign_content;
@@ -12,6 +13,7 @@ mod client;
 mod conference;
 mod connectors;
 mod crm_connector;
+mod crm_schema;
 mod crm_sync;
 mod desktop;
 mod dialer;
@@ -19,8 +21,6 @@ mod encryption;
 mod fax;
 mod feature_codes;
 mod ivr;
-mod kinds;
-mod limit;
 mod lookup;
 mod nat;
 mod network;
@@ -54,6 +54,8 @@ use strowger_types::named_enum;
 
 pub use self::account::AccountSpec;
 pub use self::attendant::{AttendantSpec, DirectoryStep, NamePart, VariableTarget};
+pub(crate) use self::call_limit::is_unambiguous;
+pub use self::call_limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
 pub use self::callback::{Callback, CallbackOrder};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::campaign_content::{ContentSpec, Creative, VariantSpec};
@@ -62,6 +64,7 @@ pub use self::client::{ClientSpec, PriceSpec, PricedUnit, Quotas, SlaSpec};
 pub use self::conference::{RoomSpec, parse_personal_room};
 pub use self::connectors::{ConnectorSpec, EmailRule, EmailSpec};
 pub use self::crm_connector::{CallLogTarget, CrmSpec};
+pub use self::crm_schema::RecordsSpec;
 pub use self::crm_sync::{SyncSource, SyncSpec};
 pub use self::desktop::{
     AgentScriptChoice, AgentScriptSpec, AgentScriptStep, DesktopSpec, FaqEntry, FaqFile, OutcomeRule,
@@ -74,9 +77,6 @@ pub use self::ivr::{
     Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, Prompt, RecordStep,
     RecordingOwner, Script, find_routing_loop,
 };
-pub use self::kinds::RecordsSpec;
-pub(crate) use self::limit::is_unambiguous;
-pub use self::limit::{LimitSpec, NumberRule, Periods, RateSpec, Tariff, local_ms};
 pub use self::lookup::{LookupSource, LookupSpec};
 pub use self::nat::NatSpec;
 pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
@@ -106,7 +106,7 @@ use crate::ids::{
     AccountId, AgentId, BlobId, ClientName, CrmName, CrmSyncName, Extension, FlowName, GroupName, HoursName,
     LookupName, MenuName, QueueName, ReportName, SkillName, SpeechId, TeamName, TenantId, TrunkName, WebhookName,
 };
-use crate::ivr::speech::{DtmfDigit, Language};
+use crate::ivr::announcement::{DtmfDigit, Language};
 use crate::limits;
 use crate::pbx::business_hours::HoursSpec;
 use crate::pbx::parking::ParkSpec;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
-use strowger_types::wire::Timestamp;
+use strowger_types::api_ids::Timestamp;
 
 use crate::encoding::{decode_row, encode_row};
 

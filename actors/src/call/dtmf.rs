@@ -10,7 +10,7 @@ use ractor::ActorRef;
 use strowger_model::call::stage::InCallDtmfMode;
 use strowger_model::command::Observation;
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};

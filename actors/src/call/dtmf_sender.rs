@@ -6,7 +6,7 @@ use std::time::Duration;
 use ractor::ActorRef;
 use strowger_model::call::CallRow;
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};

@@ -11,11 +11,11 @@ use strowger_model::call::CallRow;
 use strowger_model::call::reconcile::{Audio, Effect};
 use strowger_model::command::Observation;
 use strowger_model::ids::{LegId, RecordingId, TenantId};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecureDtmfVerdict};
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 

@@ -7,23 +7,23 @@
 pub mod acd;
 pub mod breaker;
 pub mod call;
-mod check;
+pub mod change_journal;
 mod clients;
 pub mod cluster;
-pub mod compare;
 mod conversation;
 pub mod crm;
 mod deadline;
 mod desktop;
+pub mod divergence;
 pub mod emergency;
 mod fax;
 mod indexes;
-pub mod isolation;
+mod invariants;
 mod ivr;
-pub mod journal;
 pub mod lead_preview;
 pub mod operations;
 pub mod outbound;
+pub mod panic_isolation;
 pub mod pbx;
 pub mod quality;
 mod recording;
@@ -68,10 +68,10 @@ use strowger_model::ids::{
 };
 use strowger_model::operations::alarm::AcknowledgementRow;
 use strowger_model::operations::dead_letter::DeadLetterRow;
+use strowger_model::operations::job_cursor::JobCursor;
 use strowger_model::operations::node_alarm::NodeAlarm;
-use strowger_model::operations::progress::JobCursor;
 use strowger_model::operations::quarantine::QuarantineRow;
-use strowger_model::operations::removed::RemovedRow;
+use strowger_model::operations::removed_objects::RemovedRow;
 use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::pbx::blocklist::BlockRow;
 use strowger_model::pbx::business_hours::HoursRow;
@@ -98,7 +98,7 @@ pub use self::shared::SharedState;
 use self::table::{RowTable, StoredTable};
 pub use self::wake::{NoopWakeSink, Wake, WakeSink};
 use crate::pbx::blf;
-use crate::statistics::count;
+use crate::statistics::intervals;
 
 /// The replicated state. Fields may be read freely; only `apply` mutates them.
 ///
@@ -109,7 +109,7 @@ pub struct State {
     /// Singleton values.
     pub meta: MetaRow,
     /// The latest state hash comparison.
-    pub compare: compare::CompareRow,
+    pub compare: divergence::CompareRow,
     pub nodes: RowTable<NodeRow>,
     pub addresses: RowTable<AddressRow>,
     /// The active site of each tenant.
@@ -128,7 +128,7 @@ pub struct State {
     /// Live statistics of queues and agents.
     pub stats: RowTable<StatsRow>,
     /// The current entry's counts, by 15-minute interval.
-    pub intervals: count::Intervals,
+    pub intervals: intervals::Intervals,
     pub trunks: RowTable<TrunkRow>,
     /// Circuit breakers of trunks and bots.
     pub breakers: RowTable<BreakerRow>,
@@ -228,7 +228,7 @@ pub struct State {
     /// Everything that the entry being applied has touched.
     pub batch: store::Batch,
     /// The steps that the entry skips after a panic.
-    pub isolation: isolation::Isolation,
+    pub isolation: panic_isolation::Isolation,
 }
 
 impl State {

@@ -10,7 +10,7 @@ use strowger_model::ids::{
     NodeId, TenantId, TenantKey, TokenId, TrunkName,
 };
 use strowger_model::keys::{site_key, tenant_key};
-use strowger_model::operations::progress::ClusterJob;
+use strowger_model::operations::job_cursor::ClusterJob;
 use strowger_model::outbound::list::ListKey;
 use strowger_model::pbx::phone::PhoneName;
 use strowger_model::pbx::subscription::SubscriptionKey;

@@ -24,7 +24,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::recording::archive::TombstoneRow;
 use strowger_model::security::access::{AuditRow, Role};
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::time::TimeMs;
 use strowger_model::{conversation, limits, quality};
 
@@ -110,7 +110,7 @@ pub struct Batch {
     /// Merged customers whose data has not been fully moved yet.
     pub merges: BTreeSet<TenantKey<CustomerId>>,
     /// The changes of the import batch being applied, if it is journalled.
-    pub imported: Option<Vec<strowger_model::crm::journal::ImportedChange>>,
+    pub imported: Option<Vec<strowger_model::crm::undo_journal::ImportedChange>>,
     /// Undos whose next batch is due.
     pub undos: Vec<TenantKey<strowger_model::ids::ImportRunId>>,
     /// Calls that affect campaigns, such as task requests and opt-outs.

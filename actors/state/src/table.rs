@@ -16,7 +16,7 @@ use strowger_model::scan::scan_all;
 use strowger_model::time::TimeShift;
 
 use crate::State;
-use crate::journal::Journal;
+use crate::change_journal::Journal;
 use crate::store::Writer;
 
 /// A row type that the state holds in memory.
@@ -76,7 +76,7 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// Like [`Self::get_mut`], but does not trigger follow-up rules.
-    pub fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
+    pub fn get_mut_untracked(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
         mark(&mut self.changed, key);
         Some(row)
@@ -135,8 +135,8 @@ impl<R: StateRow> RowTable<R> {
     }
 
     /// Replaces a row without triggering follow-up rules, or removes it.
-    pub(crate) fn replace_quietly(&mut self, key: &R::Key, new: Option<R>) {
-        match (new, self.get_mut_quietly(key)) {
+    pub(crate) fn replace_untracked(&mut self, key: &R::Key, new: Option<R>) {
+        match (new, self.get_mut_untracked(key)) {
             (Some(new), Some(row)) => *row = new,
             _ => drop(self.remove(key)),
         }

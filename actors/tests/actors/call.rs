@@ -29,7 +29,7 @@ use strowger_model::call::{Caller, Cause, Codec, Disposition};
 use strowger_model::command::{Action, CallArrived, Command, Reply, SiteApply};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table};
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, Wake, WakeSink};

@@ -60,19 +60,19 @@ impl Proposer for FakeProposer {
 }
 
 /// A leader in its second incarnation, which sees every other node as expired.
-struct LoneLeader {
+struct SoleSurvivorLeader {
     expired_incarnation: u64,
     up_to_date: AtomicBool,
 }
 
-impl Membership for LoneLeader {
+impl Membership for SoleSurvivorLeader {
     fn incarnation(&self) -> u64 {
         2
     }
     fn lease_valid(&self) -> bool {
         true
     }
-    fn surrender_lease(&self, _declared: TimeMs) {}
+    fn relinquish_lease(&self, _declared: TimeMs) {}
 
     fn is_leader(&self) -> bool {
         true
@@ -97,10 +97,10 @@ fn log() -> Arc<Log> {
 
 fn cluster_jobs(log: &Arc<Log>, expired_incarnation: u64) -> ClusterJobs {
     let up_to_date = AtomicBool::new(true);
-    cluster_jobs_with(log, Arc::new(LoneLeader { expired_incarnation, up_to_date }))
+    cluster_jobs_with(log, Arc::new(SoleSurvivorLeader { expired_incarnation, up_to_date }))
 }
 
-fn cluster_jobs_with(log: &Arc<Log>, cluster: Arc<LoneLeader>) -> ClusterJobs {
+fn cluster_jobs_with(log: &Arc<Log>, cluster: Arc<SoleSurvivorLeader>) -> ClusterJobs {
     let state = log.0.lock().expect("lock not poisoned").0.state.clone();
     ClusterJobs {
         witness: false,
@@ -159,7 +159,7 @@ async fn new_leader_catches_up_before_declaring_nodes_down() {
     let log = log();
     log.node_up(1, 2);
     log.node_up(2, 1);
-    let cluster = Arc::new(LoneLeader { expired_incarnation: 0, up_to_date: AtomicBool::new(false) });
+    let cluster = Arc::new(SoleSurvivorLeader { expired_incarnation: 0, up_to_date: AtomicBool::new(false) });
     let jobs = cluster_jobs_with(&log, Arc::clone(&cluster));
     jobs.declare_dead_nodes().await;
     assert!(log.is_up(2), "node 1 may be down itself by now");

@@ -3,6 +3,7 @@
 //! Nearly every crate depends on this one, so it holds only what rarely changes.
 
 pub mod amd;
+pub mod api_ids;
 pub mod backoff;
 pub mod call_state;
 pub mod codec;
@@ -11,7 +12,6 @@ mod enums;
 pub mod srtp;
 mod tls;
 pub mod toml_error;
-pub mod wire;
 
 /// The built-in record kind that holds a customer's contact history.
 pub const CONTACT_KIND: &str = "contact";

@@ -4,9 +4,9 @@
 mod case;
 mod customer;
 mod lead;
-mod required;
+mod required_fields;
 mod script;
-mod typing;
+mod typing_guard;
 
 pub use self::lead::lead_summary;
 
@@ -17,7 +17,7 @@ use smart_default::SmartDefault;
 use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq, FieldSkipRequest};
 
 use super::cases::Cases;
-use super::desk::{DeskStage, ScriptProgress, child_outcomes};
+use super::desk_stage::{DeskStage, ScriptProgress, child_outcomes};
 use super::i18n::{Language, Text};
 use super::keys::{self, AgentKeyAction};
 use super::wrap_up::{self, WrapUpEditor};

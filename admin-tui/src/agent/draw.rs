@@ -17,7 +17,7 @@ use ratatui::style::{Color, Modifier, Style};
 use strowger_api::{Customer, DeskCall, DeskContact, DeskScreenPop};
 
 use super::app::{App, Mode};
-use super::desk::{DeskStage, child_outcomes, current_step};
+use super::desk_stage::{DeskStage, child_outcomes, current_step};
 use super::i18n::{Language, Text};
 use super::keys::{self, AgentKeyAction};
 use crate::limits;

@@ -2,7 +2,7 @@
 
 use strowger_api::Desk;
 
-use super::desk::{DeskStage, required_fields};
+use super::desk_stage::{DeskStage, required_fields};
 use super::i18n::Text;
 use super::wrap_up::existing_case;
 

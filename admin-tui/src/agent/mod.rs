@@ -6,14 +6,14 @@
 //! | [`app`] | state; messages in, effects out |
 //! | [`wrap_up`] | the call's case, follow-up call and field answer, autosaved while typing |
 //! | [`cases`] | the agent's own cases |
-//! | [`desk`] | the agent's current stage, derived from the `/v1/desk` response |
+//! | [`desk_stage`] | the agent's current stage, derived from the `/v1/desk` response |
 //! | [`keys`] | key bindings |
 //! | [`draw`] | rendering |
 //! | [`i18n`] | UI strings in English and Chinese |
 
 mod app;
 mod cases;
-mod desk;
+mod desk_stage;
 mod draw;
 mod i18n;
 mod keys;

@@ -168,7 +168,7 @@ pub(super) fn check_unchanged(source: Source) -> Result<Source, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::table::TableArgs;
+    use crate::cli::table_import::TableArgs;
 
     #[test]
     fn file_changed_after_preview_is_refused() {

@@ -11,7 +11,7 @@ mod crm;
 mod derived;
 mod desktop;
 #[cfg(test)]
-mod documents;
+mod documented_commands;
 pub mod embedded_import;
 mod fax;
 mod grammar;
@@ -28,7 +28,7 @@ mod search;
 mod security;
 mod site;
 mod statistics;
-mod table;
+mod table_import;
 mod targets;
 mod training;
 mod transcript;
@@ -62,11 +62,11 @@ use self::recording::RecordingVerb;
 use self::site::SiteVerb;
 use self::voicemail::MailboxVerb;
 use crate::client::Client;
+use crate::credentials::{self, CredentialFiles};
 use crate::endpoint::Access;
 use crate::error::{Exit, Failure};
-use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output, shape};
-use crate::{console, limits, nodes};
+use crate::{console, discovery, limits};
 
 pub struct Session {
     client: Client,
@@ -104,7 +104,7 @@ fn parse(argv: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
 
 fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, Failure> {
     if args.api.is_empty() {
-        args.api = files::default_nodes();
+        args.api = credentials::default_nodes();
     }
     let (api, output) = (args.api, args.output);
     let timeout = timeout_for(&args.verb.0);
@@ -125,7 +125,7 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     });
     // The output is already printed, so discovery does not delay it.
     if let (Ok(_), Some(client)) = (&result, client.get()) {
-        nodes::discover_if_stale(client);
+        discovery::discover_if_stale(client);
     }
     result
 }
@@ -223,7 +223,7 @@ fn session(
     let files = credentials.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
     let client = Client::new(access, timeout)?;
-    nodes::load_cached(&client);
+    discovery::load_cached(&client);
     Ok(Session { client, output })
 }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use strowger_api::CustomerReject;
 use strowger_formats::table::{REJECT_COLUMNS, Row, Table, cell};
 
-use super::table::TableArgs;
+use super::table_import::TableArgs;
 use crate::cli::embedded_import::note;
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -56,7 +56,7 @@ impl Rejects {
     }
 
     /// Adds a row to the file without printing it.
-    pub fn add_quietly(&mut self, row: &Row, reason: &str) {
+    pub fn add_without_printing(&mut self, row: &Row, reason: &str) {
         if let Err(error) = self.write(row, reason) {
             note!("cannot write the reject file: {error}");
             self.path = None;
@@ -65,7 +65,7 @@ impl Rejects {
     }
 
     pub fn add(&mut self, row: &Row, reason: &str) {
-        self.add_quietly(row, reason);
+        self.add_without_printing(row, reason);
         if self.path.is_none() || self.count <= limits::WARNINGS_SHOWN as u64 {
             note!("line {} rejected: {}", row.line, sanitise(reason));
         }

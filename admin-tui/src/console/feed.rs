@@ -18,8 +18,8 @@ use super::resource::permissions::Permissions;
 use super::scheduler::FetchRequest;
 use crate::client::Client;
 use crate::error::Failure;
-use crate::stream::{EventStream, StreamItem};
-use crate::{limits, nodes};
+use crate::event_stream::{EventStream, StreamItem};
+use crate::{discovery, limits};
 
 /// Runs blocking requests on another thread, and sends their result as a message.
 pub fn spawn_request<M: Send + 'static>(
@@ -214,7 +214,7 @@ pub fn create_link(client: &Client, call: String, tx: &Sender<Msg>) {
 pub async fn run_discovery(client: Client) {
     loop {
         let task_client = client.clone();
-        let result = tokio::task::spawn_blocking(move || nodes::discover(&task_client)).await;
+        let result = tokio::task::spawn_blocking(move || discovery::discover(&task_client)).await;
         let delay = match result {
             Ok(Ok(())) => limits::DISCOVERY_INTERVAL,
             Ok(Err(_)) | Err(_) => limits::DISCOVERY_RETRY,

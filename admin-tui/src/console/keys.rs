@@ -64,7 +64,7 @@ pub enum Verb {
     Cancel,
     /// Assigns a voicemail to an agent or queue.
     AssignVoicemail,
-    /// Resends a message, or queues one that was set aside.
+    /// Resends a message, or queues a quarantined one.
     Retry,
     /// Removes a message from the problem list.
     Dismiss,

@@ -39,7 +39,7 @@ pub enum Topic {
     Trunks,
     /// Open conversations.
     Conversations,
-    /// Set-aside, failed and unknown messages.
+    /// Quarantined, failed and unknown messages.
     MessageProblems,
     /// Disputed and recent quality reviews.
     Reviews,

@@ -13,7 +13,7 @@ pub enum TargetKind {
     Mailbox,
     Message,
     Conversation,
-    /// A set-aside, failed or unknown message, as `int_….3`.
+    /// A quarantined, failed or unknown message, as `int_….3`.
     MessageProblem,
     /// A digital channel of a queue, as `chat:sales`.
     Channel,

@@ -194,7 +194,7 @@ shapes! {
         csv ["id" "import" "by" "state" "began_at" "expires_at" "created" "updated" "dnc_added"
             "removed" "restored" "dnc_removed" "spared" "remaining"];
     /// A row that undoing an import left unchanged.
-    SPARED_ROW: ["TYPE" "kind", "ID" "id", "CUSTOMER" "customer", "NUMBER" "number",
+    UNDO_SKIPPED_ROW: ["TYPE" "kind", "ID" "id", "CUSTOMER" "customer", "NUMBER" "number",
         "REASON" "reason"],
         csv ["kind" "id" "customer" "number" "reason"];
     /// An extension.
@@ -619,7 +619,7 @@ shapes! {
     /// A message of a conversation.
     CONVERSATION_MESSAGE: ["INTERACTION" "interaction", "MESSAGE" "seq", "STATUS" "status"],
         csv ["interaction" "seq" "at" "sender" "author" "status" "error" "text"];
-    /// A set-aside, failed or unknown message.
+    /// A quarantined, failed or unknown message.
     MESSAGE_PROBLEM: ["INTERACTION" "interaction", "MESSAGE" "seq", "TIME" "at", "ACCOUNT" "account", "ADDRESS" "address",
         "STATUS" "status", "REASON" "error"],
         csv ["interaction" "seq" "at" "account" "address" "status" "error"];

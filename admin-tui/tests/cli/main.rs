@@ -7,7 +7,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Output};
 use std::sync::{Arc, Mutex};
 
-mod nodes;
+mod discovery;
 mod retries;
 mod tables;
 

@@ -65,8 +65,8 @@ struct State {
     /// The longest lease length seen from other leaders, if any.
     longest_seen: Option<Duration>,
     expires_at: Option<BootTime>,
-    /// The last verdict for which the lease was surrendered, and when.
-    surrendered: Option<(u64, BootTime)>,
+    /// The last node-down declaration for which the lease was relinquished, and when.
+    relinquished: Option<(u64, BootTime)>,
     /// See [`Leases::lapses`].
     lapses: u64,
     confirmed_at: Option<BootTime>,
@@ -202,7 +202,7 @@ impl Leases {
     pub fn on_granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
         let mut state = self.state.lock();
         // A grant requested before the surrender may predate the verdict, and must not restore the lease.
-        let is_void = state.surrendered.is_some_and(|(_, at)| sent < at);
+        let is_void = state.relinquished.is_some_and(|(_, at)| sent < at);
         if !remaining.is_zero() && !is_void {
             // Counting from `sent` makes the lease end here no later than on the leader, whatever the network delay.
             state.expires_at = state.expires_at.max(Some(sent.plus(remaining)));
@@ -210,12 +210,12 @@ impl Leases {
         state.own_offset = offset_ms;
     }
 
-    /// Gives up the lease and voids grants in flight, once this node learns that it was declared down. Idempotent for
-    /// the same `verdict`.
-    pub fn surrender(&self, verdict: u64, now: BootTime) {
+    /// Relinquishes the lease and voids grants in flight, once this node learns that it was declared down. Idempotent
+    /// for the same `declaration`.
+    pub fn relinquish(&self, declaration: u64, now: BootTime) {
         let mut state = self.state.lock();
-        if state.surrendered.is_none_or(|(last, _)| last != verdict) {
-            (state.surrendered, state.expires_at) = (Some((verdict, now)), None);
+        if state.relinquished.is_none_or(|(last, _)| last != declaration) {
+            (state.relinquished, state.expires_at) = (Some((declaration, now)), None);
         }
     }
 
@@ -333,14 +333,14 @@ mod tests {
     }
 
     #[test]
-    fn surrender_voids_grants_in_flight() {
+    fn relinquishing_the_lease_voids_grants_in_flight() {
         let (node, length) = (Leases::new(limits::LEASE_MAX), limits::LEASE_MAX);
         node.on_granted(at(0), length, 0);
-        node.surrender(7, at(200));
+        node.relinquish(7, at(200));
         node.on_granted(at(100), length, 0);
         assert!(!node.is_valid(at(300)));
         node.on_granted(at(300), length, 0);
-        node.surrender(7, at(400));
+        node.relinquish(7, at(400));
         assert!(node.is_valid(at(500)));
     }
 

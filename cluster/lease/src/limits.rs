@@ -50,9 +50,9 @@ const _: () = assert!(ACK_LEASE.as_millis() + HEARTBEAT_INTERVAL.as_millis() < H
 /// anyway.
 pub const PERMIT_TTL: Duration = Duration::from_millis(1_000);
 
-/// How long a crash verdict overrides messages from the process, which may still be in flight. A later message
-/// disproves the verdict: a firewall's REJECT looks like a closed port.
-pub const VERDICT_HOLD: Duration = Duration::from_secs(2);
+/// Hold-down after a detected crash, during which messages from the process are ignored because they may still have
+/// been in flight. A later message shows a false positive: a firewall's REJECT looks like a closed port.
+pub const CRASH_HOLD_DOWN: Duration = Duration::from_secs(2);
 
 /// Tolerated clock skew. A node that is further from the majority raises an alarm and may not lead.
 pub const CLOCK_OFFSET_MAX_MS: i64 = 500;

@@ -364,7 +364,7 @@ impl Watcher {
             };
             rejections = 0;
             if self.peers.is_in_hold_down(node, connection.endpoints.peer.incarnation) {
-                // Only a handshake after the hold-down can clear the verdict.
+                // Only a handshake after the hold-down can clear the `Dead` state.
                 tokio::time::sleep(limits::WATCH_REDIAL_INTERVAL).await;
                 continue;
             }

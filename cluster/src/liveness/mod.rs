@@ -3,7 +3,7 @@
 //! There are three sources. `crash_detector` uses a plain TCP connection to distinguish a confirmed crash from a
 //! suspected one. Heartbeats on that connection (`heartbeat`) let a majority of voters agree that a node is silent and
 //! may not act (`silence`). The fallback is expiry of the leader's lease (`strowger_lease`). `election` replaces a dead
-//! or silent leader immediately; `succession` lets a new leader bound the leases granted by earlier leaders.
+//! or silent leader immediately; `previous_leases` lets a new leader bound the leases granted by earlier leaders.
 //!
 //! Invariant: a node that may still act is never reported as `Dead`, unless a firewall rejects connections on its
 //! behalf. Such a node gets no lease during the hold-down, and its next message after that clears the verdict.
@@ -13,8 +13,8 @@ pub mod crash_detector;
 pub mod election;
 mod heartbeat;
 mod heartbeat_socket;
+pub mod previous_leases;
 pub mod silence;
-pub mod succession;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::AtomicBool;
@@ -98,17 +98,17 @@ impl Peers {
             }
             *last = incarnation;
         }
-        self.set(node, Liveness::Alive { incarnation }, |old| !self.verdict_holds(old, node, incarnation));
+        self.set(node, Liveness::Alive { incarnation }, |old| !self.hold_down_applies(old, node, incarnation));
     }
 
     /// True while messages from the node are ignored, because a dead process's last ones may still be in flight.
     pub fn is_in_hold_down(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
-        self.verdict_holds(self.liveness(node), node, incarnation)
+        self.hold_down_applies(self.liveness(node), node, incarnation)
     }
 
-    fn verdict_holds(&self, verdict: Option<Liveness>, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
-        let is_recent = |since: &Instant| since.elapsed() < limits::VERDICT_HOLD;
-        verdict == Some(Liveness::Dead { incarnation, certain: true })
+    fn hold_down_applies(&self, liveness: Option<Liveness>, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
+        let is_recent = |since: &Instant| since.elapsed() < limits::CRASH_HOLD_DOWN;
+        liveness == Some(Liveness::Dead { incarnation, certain: true })
             && self.dead_since.lock().get(&node).is_some_and(is_recent)
     }
 
@@ -193,16 +193,16 @@ impl Peers {
         is_expired && since.is_some_and(|since| since.elapsed() < limits::DECLARE_DOWN_HOLD)
     }
 
-    /// Clears verdicts based on lease expiry. Only the leader sees renewals, so a former leader would otherwise keep
-    /// them forever.
-    pub fn clear_lease_verdicts(&self) {
-        let verdicts: Vec<(NodeNumber, Liveness)> = {
+    /// Clears the `Dead` states that are based on lease expiry. Only the leader sees renewals, so a former leader would
+    /// otherwise keep them forever.
+    pub fn clear_lease_expiries(&self) {
+        let updates: Vec<(NodeNumber, Liveness)> = {
             let states = self.states.lock();
             let dead = |liveness: &Liveness| matches!(liveness, Liveness::Dead { certain: false, .. });
             let dead = states.iter().filter(|(_, liveness)| dead(liveness));
             dead.map(|(node, liveness)| (*node, *liveness)).collect()
         };
-        for (node, verdict) in verdicts {
+        for (node, verdict) in updates {
             let watched = self.watched.lock().contains(&node);
             let liveness = if watched {
                 Liveness::Alive { incarnation: self.incarnation(node) }
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn stepping_down_clears_only_lease_verdicts() {
+    fn stepping_down_clears_lease_expiries_but_not_crashes() {
         let peers = peers();
         peers.mark_alive(2, 5);
         peers.set_watched(2, true);
@@ -251,7 +251,7 @@ mod tests {
         peers.mark_lease_expired(2);
         peers.mark_lease_expired(3);
         peers.mark_dead(4, 1);
-        peers.clear_lease_verdicts();
+        peers.clear_lease_expiries();
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
         assert!(matches!(peers.liveness(3), Some(Liveness::Suspect { .. })));
         let dead = Liveness::Dead { incarnation: 1, certain: true };
@@ -259,12 +259,12 @@ mod tests {
     }
 
     #[test]
-    fn false_crash_verdict_denies_leases_until_hold_down_ends() {
+    fn node_wrongly_marked_dead_gets_no_lease_during_hold_down() {
         let peers = peers();
         peers.mark_alive(2, 5);
         peers.mark_dead(2, 5);
         assert!(peers.unless_declaring_down(2, 5, || ()).is_none());
-        peers.dead_since.lock().insert(2, Instant::now() - limits::VERDICT_HOLD);
+        peers.dead_since.lock().insert(2, Instant::now() - limits::CRASH_HOLD_DOWN);
         assert!(peers.unless_declaring_down(2, 5, || ()).is_some());
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 5 }));
     }

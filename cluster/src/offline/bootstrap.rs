@@ -13,9 +13,9 @@ use rocksdb::{Direction, IteratorMode, WriteBatch};
 use strowger_port::{NodeNumber, Proposal, RequestId, Row, RowsRead, Table};
 
 use crate::cluster::{STORE_DIR, lock};
-use crate::copy::CopyPosition;
 use crate::error::{OpenError, StoreError};
 use crate::identity::Identity;
+use crate::online_copy::CopyPosition;
 use crate::raft::log::{COMMITTED, PURGED, VOTE, last_entry};
 use crate::raft::machine::{APPLIED, AppliedPosition};
 use crate::raft::snapshot::SnapshotReader;
@@ -34,7 +34,7 @@ const COMMANDS_PER_ENTRY: usize = 16;
 pub struct BootstrapSource<'a> {
     /// The new identity. It is written last, because a data directory without one cannot be started.
     pub identity: &'a Identity,
-    /// The path of a [`crate::copy::RowsFile`].
+    /// The path of a [`crate::online_copy::RowsFile`].
     pub rows: &'a Path,
     /// The position in the other cluster's log at which the copy was taken.
     pub position: CopyPosition,

@@ -15,7 +15,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
 use tokio::time::{Instant, timeout_at};
 
-use super::backlog::{Backlog, Request, SpareFlag};
+use super::deferred_replication::{Backlog, Request, SpareFlag};
 use super::{Entry, LogId};
 use crate::limits;
 

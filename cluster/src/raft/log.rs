@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use rocksdb::{Direction, ReadOptions, WriteBatch};
 use tokio::sync::{mpsc, oneshot};
 
-use super::size::LogSize;
+use super::log_size::LogSize;
 use super::{Entry, LogId, Types, Vote};
 use crate::error::StoreError;
 use crate::limits;

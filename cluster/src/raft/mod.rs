@@ -1,16 +1,16 @@
 //! The openraft integration. It is confined to this module, so that the library can be upgraded or replaced and then
 //! verified with our own fault injection tests.
 
-pub mod backlog;
 mod commit_notify;
+#[cfg(test)]
+mod conformance_tests;
+pub mod deferred_replication;
 pub mod log;
+pub mod log_size;
 pub mod machine;
 pub mod messages;
 pub mod network;
-pub mod size;
 pub mod snapshot;
-#[cfg(test)]
-mod suite;
 
 use std::fmt;
 use std::sync::Arc;

@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 use strowger_supervisor::task;
 
-use super::backlog::{MatchIndexes, SpareFlag};
 use super::commit_notify::CommitNotifier;
+use super::deferred_replication::{MatchIndexes, SpareFlag};
 use super::log::LogStore;
 use super::messages::{self, AppendEntriesResponse};
 use super::snapshot::SnapshotRows;

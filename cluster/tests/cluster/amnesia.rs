@@ -52,7 +52,7 @@ fn node_restored_from_a_stale_copy_cannot_form_a_quorum() {
     nodes[old].open(|_| {});
     wait("the node fences itself", || has_lost_data(nodes[old].cluster()));
     let node_id = nodes[old].cluster().node();
-    wait("the leader reports the data loss", || nodes[leader].cluster().amnesiac_nodes() == [node_id]);
+    wait("the leader reports the data loss", || nodes[leader].cluster().nodes_with_data_loss() == [node_id]);
     // Restarting does not help, although each start increments the incarnation.
     nodes[old].close();
     for _ in 0..3 {

@@ -7,7 +7,7 @@ mod ca_rotation;
 mod consensus;
 mod corruption;
 mod election;
-mod level;
+mod feature_level;
 mod messages;
 mod recover;
 mod repair;

@@ -276,7 +276,7 @@ async fn calls_and_customers_are_visible_only_in_scope() {
     let other_agent = bench.token(json!({"role": "agent", "agent": "a1"})).await;
     let request = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
     let supervisor = bench.token(request("main")).await;
-    let outsider = bench.token(request("sales")).await;
+    let out_of_scope = bench.token(request("sales")).await;
     let call = bench.call().await;
     let customer = json!({"name": "Ann"});
     assert_eq!(bench.request("PUT", "/v1/customers/C1", Some(&customer)).await.0, 200);
@@ -289,7 +289,7 @@ async fn calls_and_customers_are_visible_only_in_scope() {
     assert_eq!(bench.status(&agent, "GET", customer_path, &null).await.0, 403, "hidden while the call is ringing");
     bench.agent_answers(call).await;
     let hang_up = json!({"id": "x", "type": "call_hangup", "call": call.to_string()});
-    for (token, is_visible) in [(&other_agent, false), (&outsider, false), (&supervisor, true), (&agent, true)] {
+    for (token, is_visible) in [(&other_agent, false), (&out_of_scope, false), (&supervisor, true), (&agent, true)] {
         let (_, calls, text) = bench.request_as(Some(token), "GET", "/v1/calls", None).await;
         assert_eq!(calls.as_array().map(Vec::len), Some(usize::from(is_visible)), "{text}");
         let expected = if is_visible { 200 } else { 403 };
@@ -338,7 +338,7 @@ async fn cdr_is_visible_only_in_scope() {
     let bench = Bench::with_site().await;
     let request = |queue: &str| json!({"role": "reader", "queues": [queue]});
     let reader = bench.token(request("main")).await;
-    let outsider = bench.token(request("sales")).await;
+    let out_of_scope = bench.token(request("sales")).await;
     let call = bench.call().await;
     let path = format!("/v1/cdrs/{call}");
     let (status, _, text) = bench.request("GET", &path, None).await;
@@ -351,7 +351,7 @@ async fn cdr_is_visible_only_in_scope() {
     assert_eq!(text_at(&record, "/segments/0/kind"), "queue");
     let by_cdr_id = format!("/v1/cdrs/{}", text_at(&record, "/id"));
     assert_eq!(bench.request("GET", &by_cdr_id, None).await.1, record);
-    for (token, path) in [(&outsider, &*path), (&reader, "/v1/cdrs/nothing")] {
+    for (token, path) in [(&out_of_scope, &*path), (&reader, "/v1/cdrs/nothing")] {
         let (status, code) = bench.status(token, "GET", path, &Value::Null).await;
         assert_eq!((status, code.as_str()), (404, "SW0602"), "{path}");
     }
@@ -394,13 +394,13 @@ async fn supervisors_monitor_only_their_queues() {
         assert_eq!(status, 200, "{text}");
         let request = |queue: &str| json!({"role": "supervisor", "queues": [queue]});
         let supervisor = bench.token(request("main")).await;
-        let outsider = bench.token(request("sales")).await;
+        let out_of_scope = bench.token(request("sales")).await;
         let agent = bench.token(json!({"role": "agent", "agent": "c1"})).await;
         let call = bench.call().await;
         bench.agent_answers(call).await;
         let monitor = json!({"id": "x", "type": "call_listen", "call": call.to_string(),
             "at": "1050", "mode": "whisper"});
-        for (token, expected) in [(&outsider, 403), (&agent, 403), (&supervisor, 200)] {
+        for (token, expected) in [(&out_of_scope, 403), (&agent, 403), (&supervisor, 200)] {
             let response = bench.status(token, "POST", "/v1/commands", &monitor).await;
             assert_eq!(response.0, expected, "{response:?}");
         }

@@ -105,7 +105,7 @@ impl Centre {
     }
 
     /// The read operations and events that expose any of g1's work to a token.
-    async fn exposures(&self, token: &str) -> Vec<String> {
+    async fn data_leaks(&self, token: &str) -> Vec<String> {
         let reads = ops::all().filter(|operation| operation.method == "GET" && operation.path.starts_with("/v1"));
         let mut paths: Vec<String> =
             reads.flat_map(|operation| self.ids.iter().map(move |id| operation.path.replace("{id}", id))).collect();
@@ -156,13 +156,13 @@ impl Centre {
     }
 
     async fn assert_no_history(&self, token: &str) {
-        assert_eq!(self.exposures(token).await, [""; 0]);
+        assert_eq!(self.data_leaks(token).await, [""; 0]);
     }
 
     async fn assert_history(&self, token: &str, paths: &[&str]) {
-        let exposures = self.exposures(token).await;
+        let leaks = self.data_leaks(token).await;
         for path in ["/v1/cdrs/page", "/v1/recordings", "/v1/reviews", "/v1/cases/case", "call."].iter().chain(paths) {
-            assert!(exposures.iter().any(|exposure| exposure.starts_with(path)), "{path}: {exposures:?}");
+            assert!(leaks.iter().any(|exposure| exposure.starts_with(path)), "{path}: {leaks:?}");
         }
     }
 
@@ -249,14 +249,14 @@ async fn tokens_for_reused_queue_name_see_only_their_ownership_period() {
     assert!(change["warnings"].to_string().contains("queue zeta-sales does not inherit"));
     let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     // The agent is the same person, and keeps their own statistics and cases, which the saved report lists.
-    let exposures = centre.exposures(&successor).await;
+    let leaks = centre.data_leaks(&successor).await;
     assert!(
-        exposures.iter().all(|exposure| exposure.ends_with("of=agent")
+        leaks.iter().all(|exposure| exposure.ends_with("of=agent")
             || exposure == "/v1/agents"
             || exposure == "/v1/reports/html"
             || exposure.contains("case")
             || exposure.starts_with("agent.")),
-        "{exposures:?}"
+        "{leaks:?}"
     );
     let call = centre.bench.call_to("994499449").await;
     centre.bench.caller_cancels(call).await;
@@ -279,8 +279,8 @@ async fn invitation_exposes_no_calls_outside_inviters_queues() {
     let assignment = json!({"queues": ["desk"]});
     assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &assignment).await.0, 200);
     // These expose the agent's totals, which the supervisor sees too.
-    let exposures = centre.exposures(&centre.invite(&supervisor).await).await;
-    assert!(exposures.iter().all(|exposure| exposure == "/v1/desk" || exposure == "/v1/agents"), "{exposures:?}");
+    let leaks = centre.data_leaks(&centre.invite(&supervisor).await).await;
+    assert!(leaks.iter().all(|exposure| exposure == "/v1/desk" || exposure == "/v1/agents"), "{leaks:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,7 @@ mod users;
 use serde_json::{Value, json};
 use strowger_background::reporting::statements::{self, StatementAudience};
 use strowger_model::ids::{CallId, ClientName};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_service::clients::billing::BillingMonth;
 
 use super::{Bench, SITE, bench, text_at, upload};

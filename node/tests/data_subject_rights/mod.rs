@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_background::gdpr::search;
+use strowger_background::gdpr::erasure;
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{ConversationChange, ConversationParty, InboundMessage, MessageContent, read};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -69,7 +69,7 @@ async fn customer_data_is_exported_then_erased() {
     assert_eq!(status, 403);
     let (status, started, text) = bench.request("POST", path, Some(&request)).await;
     assert_eq!(status, 200, "{text}");
-    let job = tokio::spawn(search::run(Arc::clone(&bench.context)));
+    let job = tokio::spawn(erasure::run(Arc::clone(&bench.context)));
     let deadline = Instant::now() + Duration::from_secs(10);
     let receipts = loop {
         let receipts = bench.get(path).await;

@@ -7,7 +7,7 @@ use super::portal::{get, send};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bulk_request_changes_only_conversations_in_scope() {
-    let fixture = &Fixture::plant("").await;
+    let fixture = &Fixture::seed("").await;
     let (in_scope, other) = (&fixture.variables[0], &fixture.variables[1]);
     let (id, foreign) = (in_scope.get("interaction"), other.get("interaction"));
     let token = &in_scope.get("agent_token");

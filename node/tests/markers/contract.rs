@@ -54,7 +54,7 @@ fn check_enums(document: &Value, schema: &Value, value: &Value, errors: &mut Vec
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_operation_rejects_unknown_inputs_and_matches_its_enums() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let bench = &fixture.bench;
     let document = bench.get("/v1/openapi.json").await;
     let mut errors = Vec::new();

@@ -9,8 +9,8 @@ use strowger_kit::world::{answered, ended};
 use strowger_model::call::{Caller, Cause, LegRole};
 use strowger_model::command::{Observation, Reply};
 use strowger_model::ids::CallId;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::security::user::PinHash;
 use strowger_service::clients::billing::BillingMonth;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -52,7 +52,7 @@ pub(super) struct Fixture {
     /// In the order of [`PEOPLE`].
     pub variables: Vec<Variables>,
     pub site: String,
-    /// When planting began, in ms.
+    /// When seeding began, in ms.
     pub started_at: u64,
 }
 
@@ -64,7 +64,7 @@ impl Drop for Fixture {
 
 impl Fixture {
     /// Seeds the marked data on a site with these additional sections.
-    pub async fn plant(sections: &str) -> Self {
+    pub async fn seed(sections: &str) -> Self {
         let bench = bench().await;
         crate::tts::install(&bench);
         let now = bench.context.now();

@@ -16,11 +16,11 @@ use strowger_state::tables::{self, PersonalData};
 use super::fixture::Fixture;
 use super::requests::Request;
 use super::snapshot::{RawRow, Snapshot};
-use super::{NUMBER_TWIN, PEOPLE, Person, SUBJECT, THIRD_PARTY, assert_none};
+use super::{PEOPLE, Person, SAME_NUMBER_CALLER, SUBJECT, THIRD_PARTY, assert_none};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stored_rows_match_table_declarations() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let (planted, context) = (fixture.snapshot(), &fixture.bench.context);
     // Some rows exist only during a failover or an erasure, or after a retention sweep.
     let down = Command::NodeDown { node: NodeId(1), incarnation: context.cluster.incarnation() };
@@ -52,7 +52,7 @@ async fn stored_rows_match_table_declarations() {
             (_, None) if rows().any(|row| declared.belongs_to(&scanner, &row.context(), row.value)) => {}
             (_, None) => errors.push(format!("{table:?} has no marked row: extend plant.txt")),
         }
-        for (person, other) in [(SUBJECT, NUMBER_TWIN), (NUMBER_TWIN, SUBJECT)] {
+        for (person, other) in [(SUBJECT, SAME_NUMBER_CALLER), (SAME_NUMBER_CALLER, SUBJECT)] {
             let crossed = rows().find(|row| row.text().contains(person.marker) && row.belongs_to(other.client));
             errors.extend(crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)));
         }
@@ -62,7 +62,7 @@ async fn stored_rows_match_table_declarations() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn export_expiry_and_erasure_follow_the_declarations() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     fixture.end_live_calls().await;
     assert_export(&fixture).await;
     super::expiry::assert_expiry(&fixture);
@@ -72,7 +72,7 @@ async fn export_expiry_and_erasure_follow_the_declarations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn erasure_and_merge_reach_the_reporting_database() {
     use crate::reporting_feed::{assert_exact, is_on_disk};
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let (context, analytics) = (&fixture.bench.context, &fixture.bench.context.analytics);
     assert_exact(context, analytics, "planted");
     fixture.end_live_calls().await;
@@ -104,9 +104,9 @@ async fn assert_export(fixture: &Fixture) {
         THIRD_PARTY.marker,
         THIRD_PARTY.mention,
         THIRD_PARTY.subscriber_number(),
-        NUMBER_TWIN.marker,
-        NUMBER_TWIN.mention,
-        NUMBER_TWIN.client,
+        SAME_NUMBER_CALLER.marker,
+        SAME_NUMBER_CALLER.mention,
+        SAME_NUMBER_CALLER.client,
     ];
     for marker in foreign {
         let lines = export.lines().filter(|line| line.contains(marker)).take(5);
@@ -128,11 +128,12 @@ async fn assert_erasure(fixture: &Fixture) {
     let (receipts, after) = (fixture.bench.get("/v1/erasures").await, fixture.snapshot());
 
     let is_retained = |row: &RawRow<'_>| tables::declaration(row.table).personal_data() == PersonalData::Retained;
-    let belongs_to_twin = |row: &RawRow<'_>| {
+    let belongs_to_same_number_caller = |row: &RawRow<'_>| {
         !row.text().contains(SUBJECT.marker)
-            && (row.belongs_to(NUMBER_TWIN.client) || row.text().contains(NUMBER_TWIN.client))
+            && (row.belongs_to(SAME_NUMBER_CALLER.client) || row.text().contains(SAME_NUMBER_CALLER.client))
     };
-    let remaining = after.all().filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !belongs_to_twin(row));
+    let remaining =
+        after.all().filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !belongs_to_same_number_caller(row));
     let mut errors: Vec<_> = remaining.map(|row| format!("not erased: {row}")).collect();
     // The reply cache drops its oldest rows with every command.
     for table in Table::ALL.into_iter().filter(|table| *table != Table::Reply) {
@@ -148,21 +149,21 @@ async fn assert_erasure(fixture: &Fixture) {
             if is_retained(&row)
                 || lost_marker
                 || lost_number(&THIRD_PARTY)
-                || row.belongs_to(NUMBER_TWIN.client) && lost_number(&NUMBER_TWIN)
+                || row.belongs_to(SAME_NUMBER_CALLER.client) && lost_number(&SAME_NUMBER_CALLER)
             {
                 errors.push(format!("wrongly erased: {row}"));
             }
         }
     }
     errors.extend(super::expiry::orphans(&before, &after));
-    errors.extend(miscounts(&receipts[0]["tables"], &before, &after));
+    errors.extend(receipt_mismatches(&receipts[0]["tables"], &before, &after));
     assert_none(errors);
 }
 
 pub(super) async fn erase(fixture: &Fixture) {
     let context = &fixture.bench.context;
     start_erasure(fixture).await;
-    let job = tokio::spawn(strowger_background::gdpr::search::run(Arc::clone(context)));
+    let job = tokio::spawn(strowger_background::gdpr::erasure::run(Arc::clone(context)));
     let done = context.until(|state| state.erasures.values().all(|row| row.erased_at.is_some()));
     tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure completes");
     job.abort();
@@ -176,7 +177,7 @@ async fn start_erasure(fixture: &Fixture) {
 }
 
 /// The tables for which a receipt differs from the rows that changed.
-fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
+fn receipt_mismatches(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
     let counted = tables::all()
         .filter(|declaration| matches!(declaration.personal_data(), PersonalData::Owned | PersonalData::Mentioned));
     let mismatches = counted.filter_map(|declared| {

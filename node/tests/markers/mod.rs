@@ -18,7 +18,7 @@ mod search;
 mod snapshot;
 mod sql;
 
-/// A person whose data is planted. Each has their own queues, agents and accounts.
+/// A person whose data is seeded. Each has their own queues, agents and accounts.
 struct Person {
     /// The prefix of their name, ID, address and every text they write.
     marker: &'static str,
@@ -33,8 +33,9 @@ const SUBJECT: Person = Person { marker: "quill", mention: "aboutq", number: "+4
 /// Another customer of the same client.
 const THIRD_PARTY: Person = Person { marker: "tansy", mention: "aboutt", number: "+493077337733", client: "zeta" };
 /// Calls the second client from the subject's number.
-const NUMBER_TWIN: Person = Person { marker: "orrin", mention: "abouto", number: SUBJECT.number, client: "acme" };
-const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, NUMBER_TWIN];
+const SAME_NUMBER_CALLER: Person =
+    Person { marker: "orrin", mention: "abouto", number: SUBJECT.number, client: "acme" };
+const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, SAME_NUMBER_CALLER];
 
 impl Person {
     /// The digits common to every format of the number.

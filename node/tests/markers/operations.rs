@@ -18,7 +18,7 @@ const SHARED_AGENT: &str = "zorro";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_is_valid_for_an_administrator() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let admin = fixture.bench.token(json!({"role": "admin", "name": "root"})).await;
     let mut errors = Vec::new();
     for template in templates(&fixture, 0) {
@@ -42,11 +42,11 @@ async fn every_request_is_valid_for_an_administrator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_crosses_clients() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     super::events::assert_catalogue_is_scoped(&fixture).await;
     let mut principals = ["reader", "agent", "supervisor", "admin"].map(|role| {
         let agent = (role == "agent").then(|| fixture.variables[2].get("agent"));
-        Principal::outsider(&fixture, json!({"role": role, "client": "acme", "agent": agent}))
+        Principal::out_of_scope(&fixture, json!({"role": role, "client": "acme", "agent": agent}))
     });
     for principal in &mut principals {
         principal.hidden.push(SHARED_AGENT.to_owned());
@@ -56,7 +56,7 @@ async fn no_operation_crosses_clients() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let [queue, agent] = ["queue", "agent"].map(|name| fixture.variables[2].get(name));
     let scopes = [
         json!({"role": "reader", "queues": [queue]}),
@@ -65,12 +65,12 @@ async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
         json!({"role": "team_lead", "teams": [format!("{agent}-team")]}),
         json!({"role": "supervisor", "queues": [queue]}),
     ];
-    assert_none(walk(&fixture, &mut scopes.map(|access| Principal::outsider(&fixture, access))).await);
+    assert_none(walk(&fixture, &mut scopes.map(|access| Principal::out_of_scope(&fixture, access))).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_exposes_history_of_reused_agent_id() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     fixture.end_live_calls().await;
     let (agent, queue) = (fixture.variables[0].get("agent"), fixture.variables[2].get("queue"));
     let without = fixture.site.replace(&agent, "zeta1-replacement");
@@ -78,7 +78,7 @@ async fn no_operation_exposes_history_of_reused_agent_id() {
     fixture.apply(&format!("{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{queue}']\n")).await;
     let scopes = [json!({"role": "agent", "agent": agent}), json!({"role": "supervisor", "client": "acme"})];
     let mut principals =
-        scopes.map(|access| Principal { agent: agent.clone(), ..Principal::outsider(&fixture, access) });
+        scopes.map(|access| Principal { agent: agent.clone(), ..Principal::out_of_scope(&fixture, access) });
     // Sequentially, because the supervisor may remove the agent.
     for principal in principals.chunks_mut(1) {
         assert_none(walk(&fixture, principal).await);
@@ -87,7 +87,7 @@ async fn no_operation_exposes_history_of_reused_agent_id() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_operation_reveals_masked_data() {
-    let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\nagent = 'last 4'\n").await;
+    let fixture = Fixture::seed("[privacy]\nsupervisor = 'last 4'\nagent = 'last 4'\n").await;
     // Password guessing can name any account, including a customer's number.
     let suspect = Suspect {
         source: [198, 51, 100, 8].into(),
@@ -110,14 +110,14 @@ async fn no_operation_reveals_masked_data() {
         token: String::new(),
         masked_responses: 0,
         agent: agent.clone(),
-        // The planted notes use the second format.
+        // The seeded notes use the second format.
         hidden: PEOPLE
             .iter()
             .map(|person| person.subscriber_number())
             .chain(["9944 9944"])
             .map(str::to_owned)
             .collect(),
-        is_outsider: false,
+        is_out_of_scope: false,
     });
     // A wallboard shows neither names nor content.
     principals[0].hidden.extend(PEOPLE.map(|person| person.marker.to_owned()));
@@ -136,19 +136,19 @@ struct Principal {
     /// The markers that it may not see.
     hidden: Vec<String>,
     /// The first client's rows are outside its scope.
-    is_outsider: bool,
+    is_out_of_scope: bool,
     masked_responses: usize,
 }
 
 impl Principal {
-    fn outsider(fixture: &Fixture, access: Value) -> Self {
+    fn out_of_scope(fixture: &Fixture, access: Value) -> Self {
         Self {
             access,
             token: String::new(),
             masked_responses: 0,
             agent: fixture.variables[2].get("agent"),
             hidden: fixture.first_client_markers(),
-            is_outsider: true,
+            is_out_of_scope: true,
         }
     }
 
@@ -177,7 +177,7 @@ impl Principal {
             (status, response) = fixture.send(&self.token, request).await;
         }
         self.masked_responses += usize::from(status == 200 && response.contains("****9944"));
-        let is_staff = self.is_outsider && self.access["client"].is_null();
+        let is_staff = self.is_out_of_scope && self.access["client"].is_null();
         let is_visible = |word: &str| {
             is_staff
                 && items(template.setting("$staff_see"))
@@ -191,7 +191,7 @@ impl Principal {
             return Some(format!("{status} reveals `{leak}`"));
         }
         let target = if template.operation.command.is_some() { &sent } else { request.path.split('?').next()? };
-        let is_foreign = self.is_outsider && self.leak(target, is_visible).is_some();
+        let is_foreign = self.is_out_of_scope && self.leak(target, is_visible).is_some();
         let is_expected = template.setting("$error").as_str().is_some_and(|error| response.contains(error));
         // A conflict would show that the request got past authorisation.
         let is_unexpected = match self.is_granted(fixture, template) {
@@ -317,7 +317,7 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
             continue;
         }
         let mut requests = foreign.requests();
-        if principals[0].is_outsider {
+        if principals[0].is_out_of_scope {
             let is_allowed = |input: &str| {
                 principals[0].access["client"].is_null()
                     && items(in_scope.setting("$handover")).any(|value| value == input)
@@ -333,7 +333,7 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
             let count = if principal.is_granted(fixture, foreign) { requests.len() } else { 1 };
             for request in &requests[..count] {
                 let mut found = Vec::from_iter(principal.check(fixture, foreign, request).await);
-                if principal.is_outsider && log_index(fixture) != index {
+                if principal.is_out_of_scope && log_index(fixture) != index {
                     let after = fixture.snapshot();
                     found.extend(principal.out_of_scope_change(fixture, &before, &after));
                     if before.site != after.site && principal.foreign_sections(fixture).await != sections {

@@ -6,7 +6,7 @@ use super::fixture::Fixture;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn from_and_to_filter_histories_and_tasks() {
-    let fixture = Fixture::plant("").await;
+    let fixture = Fixture::seed("").await;
     let (bench, vars) = (&fixture.bench, &fixture.variables[0]);
     for (path, field) in [
         ("/v1/site/history?".to_owned(), "applied_at"),

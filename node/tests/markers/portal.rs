@@ -42,7 +42,7 @@ async fn place_call(fixture: &Fixture, from: Caller, to: &str) -> CallId {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn portal_user_sees_only_own_ownership_period() {
-    let fixture = &Fixture::plant("[[mailbox]]\nextension = '1903'\n").await;
+    let fixture = &Fixture::seed("[[mailbox]]\nextension = '1903'\n").await;
     let access = |name: &str| json!({"name": name, "role": "user", "extension": "1903"});
     let forward = format!("POST /v1/messages/{}/forward", fixture.variables[0].get("message"));
     send_as_admin(fixture, &forward, json!({"to": "1903"})).await;

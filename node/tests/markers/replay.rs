@@ -12,7 +12,7 @@ use super::requests::Request;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_matches_past_live_state() {
-    let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\n").await;
+    let fixture = Fixture::seed("[privacy]\nsupervisor = 'last 4'\n").await;
     let (vars, admin) = (&fixture.variables[0], &fixture.bench.token);
     let mut snapshots = vec![live_snapshot(&fixture).await];
     for (person, call) in [(0, "waiting"), (1, "call")] {

@@ -16,7 +16,7 @@ use strowger_model::crm::{Customer, DataSubject};
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
-use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::statistics::counted_event::DrillDownStat;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::facets::{Facets, terms};
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
@@ -30,7 +30,7 @@ use super::{SUBJECT, THIRD_PARTY};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_index_agrees_with_the_store() {
-    let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\n").await;
+    let fixture = Fixture::seed("[privacy]\nsupervisor = 'last 4'\n").await;
     fixture.end_live_calls().await;
     let progress = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
     assert!(progress.expect("the feed").is_complete());
@@ -62,7 +62,7 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
     let admin = &fixture.bench.token;
     let masked = &fixture.bench.token(json!({"role": "supervisor", "name": "masked"})).await;
     let wallboard = &fixture.bench.token(json!({"role": "reader", "name": "wall"})).await;
-    let outsider = &fixture.bench.token(json!({"role": "admin", "name": "other", "client": "acme"})).await;
+    let other_client_token = &fixture.bench.token(json!({"role": "admin", "name": "other", "client": "acme"})).await;
     let everywhere = "call case conversation note transcript";
     for (token, text, expected) in [
         (admin, "quill-note-x", "note"),
@@ -81,8 +81,8 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
         (masked, "9944", "call case conversation note"),
         (masked, "quill-address-x@a.example", ""),
         (wallboard, "quill", ""),
-        (outsider, "quill", ""),
-        (outsider, "orrin-casenote-x", "case"),
+        (other_client_token, "quill", ""),
+        (other_client_token, "orrin-casenote-x", "case"),
     ] {
         assert_eq!(kinds(fixture, token, text).await, expected, "{text}");
     }
@@ -156,8 +156,8 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     assert!(index.is_available());
 }
 
-/// The planted rows. With a seed other than 0, texts mention the subject at random, and CDRs are missing or erased.
-fn scrambled(stored: &Snapshot, seed: u64) -> MemRows {
+/// The fixture rows. With a seed other than 0, texts mention the subject at random, and CDRs are missing or erased.
+fn randomised_rows(stored: &Snapshot, seed: u64) -> MemRows {
     const MENTIONS: [&str; 7] = [
         "+49 (0)30 9944-99 44",
         "电话03099449944。",
@@ -193,7 +193,7 @@ fn scrambled(stored: &Snapshot, seed: u64) -> MemRows {
 
 /// No row that the index skips belongs to the person, or would be changed by their erasure.
 fn assert_subjects(stored: &Snapshot, seed: u64) {
-    let (rows, site) = (scrambled(stored, seed), &*stored.site);
+    let (rows, site) = (randomised_rows(stored, seed), &*stored.site);
     let db = Rc::new(backfill(&rows, site).expect("backfilled database"));
     let mut customers = stored.rows(Table::Customer).filter_map(|row| decode_row::<Customer>(row.value));
     let customer = customers.find(|customer| customer.profile.name.contains(SUBJECT.marker)).expect("the subject");

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_analytics::digest::{self, CallDigest};
+use strowger_analytics::cdr_summary::{self, CallDigest};
 use strowger_analytics::query::{columns, tables};
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::conversation::ConversationRow;
@@ -63,7 +63,7 @@ fn assert_digests_match_cdrs(fixture: &Fixture) {
     let context = &fixture.bench.context;
     let (db, rows) = (context.analytics.read().expect("open"), context.cluster.rows());
     let mut calls = 0;
-    digest::scan(&db, TimeMs(0)..context.now(), |stored| {
+    cdr_summary::scan(&db, TimeMs(0)..context.now(), |stored| {
         let cdr = read_cdr(&*rows, CallId(stored.call)).expect("a CDR");
         let derived = CallDigest::new(&cdr, || stored.customer.clone());
         assert_eq!(json!(stored), json!(derived));
@@ -72,7 +72,7 @@ fn assert_digests_match_cdrs(fixture: &Fixture) {
     })
     .expect("readable");
     assert!(calls >= 3);
-    let with_records = digest::calls_with_records(&db, CallId(0), CallId(u64::MAX));
+    let with_records = cdr_summary::calls_with_records(&db, CallId(0), CallId(u64::MAX));
     assert!(!with_records.expect("readable").is_empty());
 }
 
@@ -85,7 +85,7 @@ async fn saved_reports_obey_scope_and_masking() {
     let all = selects.collect::<Vec<_>>().join(" UNION ALL ");
     let site =
         format!("[[saved_report]]\nname = 'ids'\nsql = '{IDS}'\n[[saved_report]]\nname = 'dump'\nsql = \"{all}\"\n");
-    let fixture = Fixture::plant(&site).await;
+    let fixture = Fixture::seed(&site).await;
     fixture.end_live_calls().await;
     fixture.bench.context.analytics.catch_up(Duration::from_secs(60)).expect("feed caught up");
     assert_digests_match_cdrs(&fixture);

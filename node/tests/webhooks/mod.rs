@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 use strowger_background::notifications::webhooks;
 use strowger_model::ids::TenantId;
-use strowger_model::operations::progress::ClusterJob;
+use strowger_model::operations::job_cursor::ClusterJob;
 use strowger_tests::poll::DEADLINE;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};

@@ -12,8 +12,8 @@ use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::ownership::Owner;
 use strowger_state::store::is_readable;
 
 /// Prints the consequences of recovering the node configured in `file`, and performs the recovery if `force` is set.

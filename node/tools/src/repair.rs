@@ -11,8 +11,8 @@ use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
 use strowger_model::ports::{Machine, RowsRead};
 use strowger_platform::config::NodeConfig;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::ownership::Owner;
 use strowger_platform::{bootstrap, runtime};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);

@@ -12,8 +12,8 @@ use strowger_tests::bench::{BenchMetric, maximum, record, scale_factor};
 use strowger_tests::binaries::run;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
+use strowger_tests::resource_usage::cpu_ms;
 use strowger_tests::sipp::Sipp;
-use strowger_tests::usage::cpu_ms;
 
 use crate::console::{AGENTS_PER_QUEUE, site};
 use crate::{CALL_RATE, assert_successful};

@@ -16,7 +16,7 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
-use strowger_tests::usage::resident_kib;
+use strowger_tests::resource_usage::resident_kib;
 
 use crate::compare::server::Server;
 use crate::compare::{EXTENSIONS, callers, registrations, start_callees};

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use strowger_tests::affinity::AffinityGuard;
 use strowger_tests::bench::{baseline, numeric_setting};
 use strowger_tests::binaries;
-use strowger_tests::call_load::timed::{self, Setup};
+use strowger_tests::call_load::setup_latency::{self, Setup};
 use strowger_tests::call_load::{CallLoad, Options, Pair};
 use strowger_tests::sipp::{Running, Sipp};
 
@@ -128,9 +128,9 @@ fn steady(server: &Server, rate: u32, label: &str) -> Cost {
     CallLoad::start(Options::default()).register(&pairs);
     let mut pairs = pairs.into_iter().cycle();
     let mut calls = |seconds| -> Vec<Pair> { pairs.by_ref().take((scaled(seconds) * rate) as usize).collect() };
-    timed::run(&calls(WARM_UP_S), rate, STEADY_TALK_TIME);
+    setup_latency::run(&calls(WARM_UP_S), rate, STEADY_TALK_TIME);
     let (calls, before) = (calls(STEADY_S), server.start_measurement(label));
-    let setups = timed::run(&calls, rate, STEADY_TALK_TIME);
+    let setups = setup_latency::run(&calls, rate, STEADY_TALK_TIME);
     assert!(!setups.is_empty(), "{label}: all calls failed");
     Cost {
         usage: server.reading().since(&before, setups.len() as f64),

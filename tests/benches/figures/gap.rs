@@ -11,7 +11,7 @@ use serde_json::Value;
 use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::bench::{
-    BenchMetric, Guarded, maximum, median, numeric_setting, percentile, record, setting, withhold,
+    BenchMetric, MetricValue, maximum, median, numeric_setting, percentile, record, setting, withhold,
 };
 use strowger_tests::cluster::node_number;
 use strowger_tests::concurrent_calls::ConcurrentCalls;
@@ -19,8 +19,8 @@ use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret}
 use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip, phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::resource_usage;
 use strowger_tests::rtp::RtpPump;
-use strowger_tests::usage;
 
 use crate::workload::{SRTP, check_target};
 
@@ -165,19 +165,19 @@ pub fn measure(text: &mut String) {
     );
 }
 
-fn record_metrics(p99s: &[(Fault, Guarded)]) {
+fn record_metrics(p99s: &[(Fault, MetricValue)]) {
     record(BenchMetric::FailoverCalls, calls() as f64);
     for (metric, fault) in
         [(BenchMetric::KillGapP99Ms, Fault::Killed), (BenchMetric::PowerLossGapP99Ms, Fault::PowerLoss)]
     {
         let rows = p99s.iter().filter(|row| row.0 == fault).map(|row| row.1);
         let worst = rows.reduce(|worst, p99| worst.zip_with(p99, f64::max));
-        record(metric, worst.unwrap_or(Guarded::Undefined));
+        record(metric, worst.unwrap_or(MetricValue::Undefined));
     }
 }
 
 /// Returns the p99 gap.
-fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
+fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> MetricValue {
     let streams = rounds.iter().flat_map(|round| &round.streams);
     let gaps: Vec<f64> = streams.clone().map(|stream| stream.gap_ms).collect();
     let interrupted = streams.filter(|stream| stream.gap_ms > INTERRUPTED_MS);
@@ -186,7 +186,7 @@ fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
     let busy: Vec<f64> = rounds.iter().map(|round| round.busy_percent).collect();
     let milestones = [0, 1, 2, 3].map(|index| {
         let times: Vec<f64> = rounds.iter().filter_map(|round| round.milestones[index]).collect();
-        format!("{:.0}", Guarded::from(median(&times)))
+        format!("{:.0}", MetricValue::from(median(&times)))
     });
     let _ = writeln!(
         text,
@@ -325,11 +325,11 @@ fn address_owner(cluster: &NetnsCluster, address: &str) -> Option<u8> {
 
 /// Sleeps for `time`, and returns the CPU utilisation of all cores during it, in percent.
 fn busy_during(time: Duration) -> f64 {
-    let (started, before) = (Instant::now(), usage::machine_cpu_ms());
+    let (started, before) = (Instant::now(), resource_usage::machine_cpu_ms());
     std::thread::sleep(time);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let available_ms = started.elapsed().as_secs_f64() * 1_000.0 * cores as f64;
-    100.0 * (usage::machine_cpu_ms() - before) / available_ms
+    100.0 * (resource_usage::machine_cpu_ms() - before) / available_ms
 }
 
 /// When the surviving nodes detected the failure, proposed `NodeDown`, applied it, and finished bridging the calls. In

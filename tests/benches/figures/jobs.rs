@@ -13,8 +13,8 @@ use strowger_tests::bench::{maximum, percentile, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::mock_server::{Response, serve_http};
 use strowger_tests::poll::eventually;
+use strowger_tests::resource_usage::resident_kib;
 use strowger_tests::sipp::Sipp;
-use strowger_tests::usage::resident_kib;
 
 use crate::assert_successful;
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, numeric_setting};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::resource_usage::resident_kib;
 use strowger_tests::sipp::Sipp;
-use strowger_tests::usage::resident_kib;
 
 /// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time, which leaves room for paced background scans.
 const IDLE_WINDOW: Duration = Duration::from_secs(5);

@@ -42,7 +42,7 @@ fn disturbed(seeds: u64) -> String {
     let (mut exceeded, mut abandoned, mut peak) = (0, 0, 0f64);
     for seed in 0..seeds {
         let mut simulation = Simulation::new(20, LIMIT_PERCENT, seed);
-        simulation.run_disturbed(60, seed.is_multiple_of(2));
+        simulation.run_with_faults(60, seed.is_multiple_of(2));
         exceeded += u32::from(simulation.peak_percent() > f64::from(LIMIT_PERCENT));
         abandoned += simulation.calls().1;
         peak = peak.max(simulation.peak_percent());

@@ -119,7 +119,7 @@ fn spawn((name, minutes, _): SectionSpec) -> Result<Section, String> {
     })?;
     let skipped = fs::read_to_string(skipped).expect("a temporary directory");
     eprint!("{skipped}");
-    section.notes.blockers.extend(skipped.lines().map(str::to_owned));
+    section.results.blockers.extend(skipped.lines().map(str::to_owned));
     Ok(section)
 }
 
@@ -131,6 +131,6 @@ pub fn measure(name: &str, result: &Path) -> Result<(), String> {
     let outcome = std::thread::scope(|scope| scope.spawn(|| measure(&mut text)).join());
     print!("{text}");
     outcome.map_err(|_| format!("{name} panicked"))?;
-    Section { name: name.to_owned(), text, notes: recorded(), ..Section::default() }.write(result);
+    Section { name: name.to_owned(), text, results: recorded(), ..Section::default() }.write(result);
     Ok(())
 }

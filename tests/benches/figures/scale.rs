@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::bench::{BenchMetric, maximum, median, numeric_setting, percentile, record};
 use strowger_tests::binaries;
-use strowger_tests::call_load::timed::{self, Setup};
+use strowger_tests::call_load::setup_latency::{self, Setup};
 use strowger_tests::call_load::{Pair, SIP};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Login;
@@ -137,7 +137,7 @@ fn run(site: Site, samples: &mut Samples) {
     });
     let mut call_for = |seconds: u32| {
         let pairs: Vec<Pair> = callers.by_ref().take((seconds * CALL_RATE) as usize).collect();
-        let setups = timed::run(&pairs, CALL_RATE, TALK_TIME);
+        let setups = setup_latency::run(&pairs, CALL_RATE, TALK_TIME);
         (pairs.len() - setups.len(), setups)
     };
     // Calls may fail here, until the phones have answered their first OPTIONS.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{MasterKey, Suite};
-use strowger_tests::bench::{Guarded, numeric_setting, setting};
+use strowger_tests::bench::{MetricValue, numeric_setting, setting};
 use strowger_tests::call_load::{Encrypt, SIP};
 use strowger_tests::phone::Login;
 use strowger_tests::rtp::{Decrypt, Srtp};
@@ -42,7 +42,7 @@ pub fn scaled_seconds(seconds: u32) -> Duration {
 }
 
 /// Reports on stderr whether a result is within its target.
-pub fn check_target(name: &str, result: impl Into<Guarded>, limit: f64) {
+pub fn check_target(name: &str, result: impl Into<MetricValue>, limit: f64) {
     let result = result.into();
     let verdict = match result.value() {
         Some(value) if value <= limit => "met",

@@ -11,7 +11,7 @@ use strowger_tests::api::Api;
 use strowger_tests::daemon::{Daemon, node_file};
 use strowger_tests::network::Network;
 use strowger_tests::single_node::timed;
-use strowger_tests::{binaries, usage};
+use strowger_tests::{binaries, resource_usage};
 use tempfile::TempDir;
 
 use crate::calls;
@@ -120,12 +120,12 @@ impl Node {
         let after_calls = |count: u32| {
             calls::place_calls(count);
             std::thread::sleep(FEED_TAIL);
-            (usage::cpu_ms(pid), self.feed_cpu_ms())
+            (resource_usage::cpu_ms(pid), self.feed_cpu_ms())
         };
         let (before, after) = (after_calls(count.div_ceil(4)), after_calls(count));
         let feed = after.1.iter().map(|(thread, ms)| ms - before.1.get(thread).unwrap_or(&0.0));
         let [cpu_ms, feed_ms] = [after.0 - before.0, feed.sum()].map(|ms: f64| ms / f64::from(count));
-        Usage { cpu_ms, feed_ms, resident_mb: usage::resident_kib(pid) * 1_024.0 / 1e6 }
+        Usage { cpu_ms, feed_ms, resident_mb: resource_usage::resident_kib(pid) * 1_024.0 / 1e6 }
     }
 
     /// CPU time per thread, because an idle thread may exit and take its backfill time with it.
@@ -137,7 +137,7 @@ impl Node {
                 fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim() == FEED_THREAD)
             })
             .map(|thread| format!("{pid}/task/{}", thread.file_name().display()))
-            .map(|thread| (thread.clone(), usage::cpu_ms(thread)))
+            .map(|thread| (thread.clone(), resource_usage::cpu_ms(thread)))
             .collect()
     }
 }

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::identity;
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{self, BootstrapSource, RawStore, Replay};
+use strowger_cluster::online_copy::{CopyPosition, RowsWriter};
 use strowger_engine::PbxMachine;
 use strowger_model::command::codec::{decode_command, decode_reply, encode_command};
 use strowger_model::command::{Command, Reply, SiteApply};

@@ -155,7 +155,7 @@ impl Simulation {
     }
 
     /// Dials with a disturbance every minute. The period ends after three quarters of the time.
-    pub fn run_disturbed(&mut self, minutes: u64, is_greedy: bool) {
+    pub fn run_with_faults(&mut self, minutes: u64, is_greedy: bool) {
         self.is_greedy = is_greedy;
         self.run_pacing();
         self.advance(30 * MINUTE);

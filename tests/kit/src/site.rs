@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use strowger_model::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{
     AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode, NumberSpec, Numbering,
     QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec, WeightedEntry,

@@ -1,7 +1,7 @@
 //! An auto attendant with direct dial and dial-by-name, whose targets may be busy, unreachable or removed.
 
 use strowger_model::ids::{BlobId, Extension};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{
     DirectoryStep, FlowSpec, FlowStep, IvrTarget, MenuSpec, NamePart, NumberSpec, Script, Site, Target,
 };

@@ -31,7 +31,7 @@ const COMMIT_MAX: u64 = 6_000;
 const STUCK_MAX: u64 = COMMIT_MAX;
 /// How long a call may persist, in ms, once a reachable node knows that all parties have left: the commit limit plus
 /// the 5 s timeout for ending a trunk leg.
-const GHOST_MAX: u64 = COMMIT_MAX + 5_000;
+const ORPHANED_CALL_MAX: u64 = COMMIT_MAX + 5_000;
 /// Replaces those two limits if no reachable node has received the phone's message. A phone retransmits an unanswered
 /// BYE for 32 s. Alternatively, a partitioned node received it after its calls had moved, and reports it on rejoining
 /// (20 s).
@@ -63,7 +63,7 @@ struct TimedCondition {
 pub struct Checks {
     violation: Option<(&'static str, String)>,
     stuck: TimedCondition,
-    ghosts: TimedCondition,
+    orphaned_calls: TimedCondition,
     undelivered_ends: TimedCondition,
     lost_ends: TimedCondition,
     strays: TimedCondition,
@@ -94,7 +94,7 @@ impl Checks {
     fn pause(&mut self) {
         let all = [
             &mut self.stuck,
-            &mut self.ghosts,
+            &mut self.orphaned_calls,
             &mut self.undelivered_ends,
             &mut self.lost_ends,
             &mut self.strays,
@@ -116,7 +116,7 @@ impl Checks {
     pub fn longest(&self) -> [(&'static str, u64); 8] {
         [
             ("stuck-agent", self.stuck.longest),
-            ("ghost-call", self.ghosts.longest),
+            ("ghost-call", self.orphaned_calls.longest),
             ("undelivered-end", self.undelivered_ends.longest),
             ("lost-end", self.lost_ends.longest),
             ("stray-phone", self.strays.longest),
@@ -313,7 +313,7 @@ impl World {
         let checks = &mut self.checks;
         let kinds: [(&'static str, &'static str, &mut TimedCondition, u64); 8] = [
             ("stuck", "stuck-agent", &mut checks.stuck, STUCK_MAX),
-            ("ghost", "ghost-call", &mut checks.ghosts, GHOST_MAX),
+            ("ghost", "ghost-call", &mut checks.orphaned_calls, ORPHANED_CALL_MAX),
             ("undelivered", "undelivered-end", &mut checks.undelivered_ends, UNDELIVERED_END_MAX),
             ("lost", "lost-end", &mut checks.lost_ends, LOST_END_MAX),
             ("stray", "stray-phone", &mut checks.strays, STRAY_MAX),

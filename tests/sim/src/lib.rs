@@ -12,7 +12,7 @@
 //! | `disk` | row storage, and data loss on power failure |
 //! | `node` | node processes, which run the production code |
 //! | `legs` | a model of SIP and RTP: legs as messages |
-//! | `routing` | messages for legs that are not on the receiving node |
+//! | `leg_routing` | messages for legs that are not on the receiving node |
 //! | `admission` | turns an INVITE into a call |
 //! | `phones` | callers, agents, extensions, customers |
 //! | `operators` | agent sign-in and sign-out, node drains, site changes |
@@ -38,9 +38,9 @@
 //! |---|---|
 //! | `admission` | `node/voice/telephony/src/signalling/admission.rs` |
 //! | `legs` | `node/voice/telephony/src/legs.rs`, and the legs of `node/voice/sip` |
-//! | `routing` | `node/voice/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
+//! | `leg_routing` | `node/voice/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
 //! | `channels::connector` | `node/background/src/channels/outbox.rs` and `inbound.rs` |
-//! | `erasure::job` | `node/background/src/gdpr/search.rs` and `wipe.rs` |
+//! | `erasure::job` | `node/background/src/gdpr/erasure.rs` and `wipe.rs` |
 //! | `raft` | openraft |
 //!
 //! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages, and the crash detector's
@@ -61,10 +61,12 @@ pub mod decisions;
 mod delivery;
 mod disk;
 mod erasure;
+mod event_readers;
 mod faults;
 mod follow_me;
 mod idempotency;
 mod jobs;
+mod leg_routing;
 mod legs;
 mod liveness;
 mod networks;
@@ -73,10 +75,8 @@ mod operators;
 mod phones;
 mod plan;
 mod raft;
-mod readers;
 mod rejections;
 mod rng;
-mod routing;
 mod site;
 mod trace;
 mod upgrade;

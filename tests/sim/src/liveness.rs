@@ -56,22 +56,22 @@ impl World {
         let Some(process) = self.nodes.get(&node).and_then(|node| node.process.as_ref()) else {
             return;
         };
-        let verdict = (process.incarnation, self.now());
+        let detection = (process.incarnation, self.now());
         self.add_trace(&format!("a firewall rejects connections to node {node}"));
         for observer in self.connected_to(node).into_iter().filter(|other| *other != node) {
-            self.wrong_verdicts.insert((observer, node), verdict);
+            self.false_positives.insert((observer, node), detection);
         }
     }
 
-    /// Withdraws verdicts on nodes that have restarted, or that still respond after the hold time.
-    fn withdraw_verdicts(&mut self) {
-        let mut verdicts = std::mem::take(&mut self.wrong_verdicts);
-        verdicts.retain(|(observer, node), (incarnation, at)| {
-            let is_held = Duration::from_millis(self.now() - *at) < limits::VERDICT_HOLD;
+    /// Clears false crash detections of nodes that have restarted, or that still respond after the hold-down.
+    fn clear_false_positives(&mut self) {
+        let mut detections = std::mem::take(&mut self.false_positives);
+        detections.retain(|(observer, node), (incarnation, at)| {
+            let is_held = Duration::from_millis(self.now() - *at) < limits::CRASH_HOLD_DOWN;
             let is_same = self.nodes.get(node).is_some_and(|node| node.incarnation == *incarnation);
             is_same && (is_held || !self.is_linked(*observer, *node))
         });
-        self.wrong_verdicts = verdicts;
+        self.false_positives = detections;
     }
 
     /// True if any node has a majority of reports that the leader is silent.
@@ -106,7 +106,7 @@ impl World {
     /// Runs the peer heartbeats, probes and revalidations due since the last Raft heartbeat. They are instantaneous
     /// here; the tests of [`HeartbeatTracker`] cover delays.
     pub fn exchange_heartbeats(&mut self) {
-        self.withdraw_verdicts();
+        self.clear_false_positives();
         let (voters, now) = (self.voters(), self.boot_time());
         for (from, sender) in &self.nodes {
             let Some(tracker) = self.running_tracker(*from) else {
@@ -154,7 +154,7 @@ impl World {
     pub fn renew_lease(&mut self, leader: u64, node: u64, sent: u64) {
         let member = self.raft.members.get(&node);
         if member.is_none_or(|member| member.leader != Some(leader))
-            || self.wrong_verdicts.contains_key(&(leader, node))
+            || self.false_positives.contains_key(&(leader, node))
         {
             return;
         }
@@ -182,7 +182,7 @@ impl World {
     }
 
     /// A new leader polls the voters in its term for when they last confirmed another leader, until a majority has
-    /// responded (`liveness::succession` in the cluster crate).
+    /// responded (`liveness::previous_leases` in the cluster crate).
     pub fn poll_voters(&mut self, leader: u64, linked: &[u64]) {
         let (now, term) = (self.boot_time(), self.raft.term);
         let process = self.nodes.get(&leader).and_then(|node| node.process.as_ref());

@@ -323,11 +323,11 @@ impl Membership for SimMembership {
         !world.is_frozen(self.0.node) && world.has_lease(self.0.node)
     }
 
-    fn surrender_lease(&self, declared: TimeMs) {
+    fn relinquish_lease(&self, declared: TimeMs) {
         let mut world = self.0.sim.world();
         let now = world.boot_time();
         if let Some(process) = world.process_mut(self.0.node, self.0.incarnation) {
-            process.leases.surrender(declared.0, now);
+            process.leases.relinquish(declared.0, now);
         }
     }
 
@@ -341,7 +341,7 @@ impl Membership for SimMembership {
 
     fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
         let mut world = self.0.sim.world();
-        if let Some((incarnation, _)) = world.wrong_verdicts.get(&(self.0.node, node.0)) {
+        if let Some((incarnation, _)) = world.false_positives.get(&(self.0.node, node.0)) {
             return Some(*incarnation);
         }
         let expired = world.expired_incarnation(self.0.node, node.0);

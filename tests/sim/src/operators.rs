@@ -182,7 +182,7 @@ pub async fn bootstrap(sim: Sim) {
             let command =
                 Command::SiteApply(SiteApply { site, text: String::new(), base: 0, secrets: Vec::new(), times });
             if matches!(commands.propose(&command, PROPOSE_TIMEOUT).await, Ok(Reply::Site { .. })) {
-                return customers::work::import_customers(&sim).await;
+                return customers::agent_actions::import_customers(&sim).await;
             }
         }
         tokio::time::sleep(Duration::from_millis(100)).await;

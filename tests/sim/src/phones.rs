@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 
 use crate::carrier::OUTAGE_STATUS;
 use crate::customers;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use strowger_model::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{
     AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode, NumberSpec, Numbering,
     QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec, WeightedEntry,
@@ -104,7 +104,7 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if plan.customers > 0 && level >= 3 {
         customers::leads::extend(&mut site);
         customers::case_actions::extend(&mut site);
-        customers::service::extend(&mut site);
+        customers::appointments::extend(&mut site);
         for trunk in site.trunks.values_mut() {
             trunk.cps_out = crate::carrier::CPS_OUT;
         }

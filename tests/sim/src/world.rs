@@ -21,13 +21,13 @@ use crate::checks::Checks;
 use crate::customers::oracle::Oracle;
 use crate::delivery::Ledger;
 use crate::erasure::Erasure;
+use crate::event_readers::Readers;
 use crate::faults::Fault;
 use crate::legs::FromPbx;
 use crate::node::Node;
 use crate::phones::{FarEnd, FromPhone, Phone, PhoneAction};
 use crate::plan::Plan;
 use crate::raft::{Message, Raft};
-use crate::readers::Readers;
 use crate::rng::Rng;
 use crate::trace::Trace;
 
@@ -130,7 +130,7 @@ pub struct World {
     /// Blocked links by direction, and when they recover.
     pub partitions: BTreeMap<(u64, u64), u64>,
     /// By observer and node: the incarnation that a firewall made appear dead, and when.
-    pub wrong_verdicts: BTreeMap<(u64, u64), (u64, u64)>,
+    pub false_positives: BTreeMap<(u64, u64), (u64, u64)>,
     /// The node that has bound each service address.
     pub route: BTreeMap<IpAddr, u64>,
     /// Phones of agents, extensions and trunks.
@@ -188,7 +188,7 @@ impl Sim {
             nodes: (1..=plan.nodes).map(|n| (n, Node::new(plan.first_level))).collect(),
             partitions: BTreeMap::new(),
             clocks: crate::clocks::Clocks::default(),
-            wrong_verdicts: BTreeMap::new(),
+            false_positives: BTreeMap::new(),
             route: BTreeMap::new(),
             phones: BTreeMap::new(),
             far_ends: BTreeMap::new(),
@@ -254,7 +254,7 @@ impl Sim {
             Event::ApplyFault => crate::apply_faults::step(self),
             Event::Call => self.world().place_call(),
             Event::OperatorAction => crate::operators::operate(self),
-            Event::CrmAction => crate::customers::work::step(self),
+            Event::CrmAction => crate::customers::agent_actions::step(self),
             Event::ChannelAction => crate::channels::step(self),
             Event::Erase => crate::erasure::request(self),
             Event::Upgrade(node) => self.world().upgrade(node),

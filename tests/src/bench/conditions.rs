@@ -9,7 +9,7 @@ use super::documents::GENERATED;
 use super::store::RESULTS;
 use super::{checksum, env_var};
 use crate::binaries::{self, run};
-use crate::usage::machine_cpu_ms;
+use crate::resource_usage::machine_cpu_ms;
 
 /// The highest background CPU load that counts as idle, in percent of one core.
 pub const IDLE_PERCENT: f64 = 10.0;

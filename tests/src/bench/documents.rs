@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use super::conditions::{Build, IDLE_PERCENT, IDLE_WINDOW};
-use super::guard::{SATURATED, TAIL_SAMPLES};
+use super::guarded_stats::{SATURATED, TAIL_SAMPLES};
 use super::store::Section;
 use super::{BenchMetric, capacity, checksum};
 
@@ -21,7 +21,7 @@ pub(super) struct Metrics<'s>(pub &'s [Section]);
 impl Metrics<'_> {
     pub fn get(&self, metric: BenchMetric) -> Result<f64, String> {
         let name = format!("{metric:?}");
-        let found = self.0.iter().find_map(|section| section.notes.metrics.get(&name));
+        let found = self.0.iter().find_map(|section| section.results.metrics.get(&name));
         found.copied().ok_or_else(|| format!("no section recorded the metric {name}"))
     }
 }

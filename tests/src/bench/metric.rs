@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::Guarded;
+use super::MetricValue;
 
 /// CPU and memory are sums over three nodes, and ratios are Strowger divided by Asterisk, unless noted.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +46,7 @@ pub enum BenchMetric {
 
 /// What a section reports besides its Markdown.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Notes {
+pub struct SectionResults {
     /// Values by the name of their [`BenchMetric`].
     pub metrics: BTreeMap<String, f64>,
     /// Why the section must not be published.
@@ -54,23 +54,24 @@ pub struct Notes {
 }
 
 /// Global because each section has its own process.
-static NOTES: Mutex<Notes> = Mutex::new(Notes { metrics: BTreeMap::new(), blockers: BTreeSet::new() });
+static RESULTS: Mutex<SectionResults> =
+    Mutex::new(SectionResults { metrics: BTreeMap::new(), blockers: BTreeSet::new() });
 
-pub(super) fn notes() -> MutexGuard<'static, Notes> {
-    NOTES.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn results() -> MutexGuard<'static, SectionResults> {
+    RESULTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Records a metric for the running section. A suppressed value blocks its publication.
-pub fn record(metric: BenchMetric, value: impl Into<Guarded>) {
+pub fn record(metric: BenchMetric, value: impl Into<MetricValue>) {
     let value = value.into();
     if let Some(number) = value.value() {
-        notes().metrics.insert(format!("{metric:?}"), number);
+        results().metrics.insert(format!("{metric:?}"), number);
     } else {
         super::withhold(format!("{metric:?} is {value}"));
     }
 }
 
 /// Everything that the running section has reported.
-pub fn recorded() -> Notes {
-    notes().clone()
+pub fn recorded() -> SectionResults {
+    results().clone()
 }

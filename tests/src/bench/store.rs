@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, from_value, json};
 
-use super::Notes;
+use super::SectionResults;
 use super::conditions::{Build, IDLE_PERCENT};
 
 /// The stores' parent directory. Git does not ignore it, so that a commit can carry a run to another machine.
@@ -19,7 +19,7 @@ pub struct Section {
     /// Markdown, beginning with its heading.
     pub text: String,
     /// Its metrics and publication blockers.
-    pub notes: Notes,
+    pub results: SectionResults,
     /// The machine's CPU load before it started, in percent of one core.
     pub background_percent: f64,
     /// How many results of the same run it replaced. The page discloses this.
@@ -38,7 +38,7 @@ impl Section {
         Some(Self {
             name: from_value(field("name")?).ok()?,
             text: from_value(field("text")?).ok()?,
-            notes: Notes {
+            results: SectionResults {
                 metrics: from_value(field("figures")?).ok()?,
                 blockers: from_value(field("objections")?).ok()?,
             },
@@ -54,8 +54,8 @@ impl Section {
         let json = json!({
             "name": self.name,
             "text": self.text,
-            "figures": self.notes.metrics,
-            "objections": self.notes.blockers,
+            "figures": self.results.metrics,
+            "objections": self.results.blockers,
             "background_percent": self.background_percent,
             "replaced": self.replaced,
             "binaries": self.binaries,
@@ -97,7 +97,7 @@ impl<'b> Store<'b> {
     /// # Errors
     /// Why the section must not be published. An earlier result is kept.
     pub fn insert(&self, mut section: Section, after: &Build) -> Result<(), String> {
-        let mut blockers = section.notes.blockers.clone();
+        let mut blockers = section.results.blockers.clone();
         blockers.extend(self.build.blockers.iter().chain(&after.blockers).cloned());
         if after.key != self.build.key || after.binaries != self.build.binaries {
             blockers.insert("the commit or the binaries changed during the run".to_owned());

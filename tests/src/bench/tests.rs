@@ -49,7 +49,7 @@ fn full_run(changed: &[(BenchMetric, f64)]) -> [Section; 1] {
     ];
     let mut all = section("all");
     let metrics = metrics.iter().chain(changed);
-    all.notes.metrics.extend(metrics.map(|(metric, value)| (format!("{metric:?}"), *value)));
+    all.results.metrics.extend(metrics.map(|(metric, value)| (format!("{metric:?}"), *value)));
     [all]
 }
 
@@ -88,12 +88,12 @@ fn percentiles_need_ten_samples_in_the_tail() {
 fn ratio_is_suppressed_for_overloaded_peer() {
     let fixed = |busy, dropped| Load::Fixed { busy, dropped };
     for load in [fixed(0.69, false), Load::Saturation] {
-        assert_eq!(ratio(1.0, 4.0, load), Guarded::Value(0.25));
-        assert_eq!(ratio(1.0, 0.0, load), Guarded::Undefined);
-        assert_eq!(ratio(1.0, percentile(&[1.0], 50), load), Guarded::TooFewSamples(1));
+        assert_eq!(ratio(1.0, 4.0, load), MetricValue::Value(0.25));
+        assert_eq!(ratio(1.0, 0.0, load), MetricValue::Undefined);
+        assert_eq!(ratio(1.0, percentile(&[1.0], 50), load), MetricValue::TooFewSamples(1));
     }
     for load in [fixed(0.7, false), fixed(0.1, true), fixed(f64::NAN, false)] {
-        assert_eq!(ratio(1.0, 4.0, load), Guarded::Saturated);
+        assert_eq!(ratio(1.0, 4.0, load), MetricValue::Saturated);
     }
 }
 
@@ -110,10 +110,10 @@ fn an_effect_needs_all_rounds_to_agree() {
 fn one_short_round_suppresses_the_percentile() {
     let without = [1.0, 5.0, 2.0, 4.0, 3.0].map(|ms| vec![ms; 1_000]);
     let mut with = vec![vec![6.0; 1_000]; 5];
-    assert_eq!(median_percentile(&without, 99), Guarded::Value(3.0));
+    assert_eq!(median_percentile(&without, 99), MetricValue::Value(3.0));
     assert_eq!(p99_effect(&with, &without), "2.00 (1.20–6.00)");
     with[4].truncate(20);
-    assert_eq!(median_percentile(&with, 99), Guarded::TooFewSamples(20));
+    assert_eq!(median_percentile(&with, 99), MetricValue::TooFewSamples(20));
     assert_eq!(p99_effect(&with, &without), "n/a (20 samples)");
 }
 
@@ -153,7 +153,7 @@ fn unpublishable_result_does_not_replace_stored_one() {
     store.insert(section("gap"), &clean).expect("publishable");
     let [mut busy, mut scaled, mut undefined] = ["gap"; 3].map(section);
     busy.background_percent = 11.0;
-    scaled.notes.blockers.insert("SCALE".into());
+    scaled.results.blockers.insert("SCALE".into());
     undefined.text.push_str("| NaN |");
     for (result, reason) in [
         (store.insert(busy, &clean), "not idle"),

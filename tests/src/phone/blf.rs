@@ -4,8 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use super::link::lock;
 use super::message::{Message, response_to, uri_of};
+use super::transport::lock;
 use super::{Login, Phone};
 use crate::poll::{DEADLINE, poll_until};
 

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use md5::{Digest, Md5};
 
-use super::link::lock;
 use super::message::{Message, address_of, audio_sdp, parameter, uri_of};
+use super::transport::lock;
 use super::{Call, Login, Phase, Phone};
 
 /// The realm of all challenges.

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use super::calls::{CallState, CallView, Phase, Retransmit};
-use super::link::{Connection, Link, TICK, lock};
 use super::message::{Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of};
+use super::transport::{Connection, Link, TICK, lock};
 use crate::poll::{DEADLINE, poll_until};
 use crate::rtp::{Audio, RtpPump};
 

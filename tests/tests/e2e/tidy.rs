@@ -37,7 +37,7 @@ const STAGE_VARIANT_ALLOWLIST: &[&str] = &[
     "actors/model/src/call/stage.rs",
     "actors/model/src/call.rs",
     "actors/state/src/acd.rs",
-    "actors/state/src/check.rs",
+    "actors/state/src/invariants.rs",
     "actors/state/src/ivr/",
     "actors/state/src/pbx/mod.rs",
 ];
@@ -197,7 +197,7 @@ fn only_listed_modules_bypass_the_scope() {
             continue;
         };
         let bypasses = identifiers(&text).contains("Bypass") || text.contains(": State<");
-        if bypasses && file != "api/binding.rs" {
+        if bypasses && file != "api/handler_binding.rs" {
             let covers = |name: &&str| file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name);
             let entry = listed.iter().copied().find(covers);
             used.insert(entry.unwrap_or_else(|| panic!("{path}: use a Reader, or give the reason in extending.md")));

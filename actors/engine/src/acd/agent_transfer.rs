@@ -32,7 +32,7 @@ impl Engine {
             return;
         };
         let previous_role = std::mem::replace(&mut leg.role, LegRole::Agent(key.1.clone()));
-        self.vacate_leg(id, &previous_role);
+        self.free_leg_extension(id, &previous_role);
         self.count_agent_time(&key);
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.activity = AgentActivity::Talking(id);

@@ -5,7 +5,7 @@ use strowger_model::acd::callback::{CallbackRow, CallbackState};
 use strowger_model::acd::dispatch::AgentSearch;
 use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, HoursName, QueueName, TenantKey};
-use strowger_model::ivr::speech::Announcement;
+use strowger_model::ivr::announcement::Announcement;
 use strowger_model::limits;
 use strowger_model::security::ownership::NameKind;
 use strowger_model::site::{CallbackOrder, Site};
@@ -113,7 +113,7 @@ impl Engine {
         let ownership_history = self.ownership_history(&site.tenant);
         let is_valid = |row: &CallbackRow| {
             // The queue's name may have passed to another client, which must not inherit these callbacks.
-            let is_same_queue = ownership_history.has_same_custody(NameKind::Queue, row.queue.as_str(), row.id.0);
+            let is_same_queue = ownership_history.is_same_generation(NameKind::Queue, row.queue.as_str(), row.id.0);
             let spec = site.queues.get(&row.queue).filter(|_| is_same_queue);
             spec.is_some_and(|spec| spec.treatment.callback.is_some() || row.from_outage)
                 || matches!(row.state, CallbackState::Dialling { .. })

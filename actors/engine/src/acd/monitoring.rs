@@ -215,7 +215,7 @@ impl Engine {
         if new.is_empty() {
             return;
         }
-        let call = self.state.calls.get_mut_quietly(&id);
+        let call = self.state.calls.get_mut_untracked(&id);
         for monitor in call.into_iter().flat_map(|call| &mut call.monitors) {
             let additions = new.iter().filter(|(extension, _)| *extension == monitor.extension);
             monitor.monitored.extend(additions.flat_map(|(_, parties)| parties).cloned());
@@ -236,7 +236,7 @@ impl Engine {
         if !call.legs.iter().any(should_end) {
             return;
         }
-        let call = self.state.calls.get_mut_quietly(&id);
+        let call = self.state.calls.get_mut_untracked(&id);
         let legs = call.into_iter().flat_map(|call| &mut call.legs);
         for leg in legs.filter(|leg| should_end(leg)) {
             leg.desired = DesiredLegState::End(Cause::NORMAL);

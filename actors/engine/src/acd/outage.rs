@@ -3,7 +3,7 @@
 //! A call is matched on arrival, and again before its first queue if it went through an IVR. Each notice is played once
 //! per call, and one callback offer is made as soon as the queue is known.
 
-use strowger_model::acd::outage::{OutageEncounter, OutageRow};
+use strowger_model::acd::outage::{OutageMatch, OutageRow};
 use strowger_model::call::DesiredLegState;
 use strowger_model::call::stage::{AwaitingAck, OutageNotice};
 use strowger_model::command::{Rejection, Reply};
@@ -49,9 +49,9 @@ impl Engine {
                 destination,
                 self.state.meta.now,
             )?;
-            Some(OutageEncounter { id: row.id.clone(), queue })
+            Some(OutageMatch { id: row.id.clone(), queue })
         });
-        found.and_then(|encounter| self.play_outage(id, encounter, None)).is_some()
+        found.and_then(|matched| self.play_outage(id, matched, None)).is_some()
     }
 
     /// Diverts a call to an outage notice or callback offer before it enters a queue. Returns whether it did.
@@ -59,7 +59,7 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(|call| {
             call.transfers.is_empty()
                 && call.callback.is_none()
-                && call.outage.as_ref().is_none_or(|encounter| encounter.queue.is_none())
+                && call.outage.as_ref().is_none_or(|matched| matched.queue.is_none())
         });
         let found = call.and_then(|call| {
             let row = self.matching_outage(
@@ -68,23 +68,22 @@ impl Engine {
                 (Some(&next.queue), true),
                 self.state.meta.now,
             )?;
-            Some(OutageEncounter { id: row.id.clone(), queue: Some(next.queue.clone()) })
+            Some(OutageMatch { id: row.id.clone(), queue: Some(next.queue.clone()) })
         });
-        found.and_then(|encounter| self.play_outage(id, encounter, Some(next.clone()))).is_some()
+        found.and_then(|matched| self.play_outage(id, matched, Some(next.clone()))).is_some()
     }
 
     /// `None` if there is nothing left to play.
-    fn play_outage(&mut self, id: CallId, encounter: OutageEncounter, next: Option<AwaitingAck>) -> Option<()> {
-        let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&encounter.id)?);
-        let is_new = call.outage.as_ref().is_none_or(|previous| previous.id != encounter.id);
+    fn play_outage(&mut self, id: CallId, matched: OutageMatch, next: Option<AwaitingAck>) -> Option<()> {
+        let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&matched.id)?);
+        let is_new = call.outage.as_ref().is_none_or(|previous| previous.id != matched.id);
         let notice = is_new.then_some(row.notice);
-        let queue = encounter.queue.as_ref();
+        let queue = matched.queue.as_ref();
         let offer = queue.and_then(|queue| self.outage_callback_language(row, &call.from, queue));
         let client = queue.and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue)).cloned();
         let timeout_ms = if is_new {
-            self.state.outages.get_mut(&encounter.id)?.calls += 1;
-            let fields =
-                [("outage", Value::from(encounter.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
+            self.state.outages.get_mut(&matched.id)?.calls += 1;
+            let fields = [("outage", Value::from(matched.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
             self.event("call.outage", id, fields);
             // Doubled, because the notice restarts after a failover.
             2 * limits::OUTAGE_NOTICE_MS
@@ -95,7 +94,7 @@ impl Engine {
         let call = self.state.calls.get_mut(&id)?;
         call.legs.first_mut()?.desired = DesiredLegState::Answer;
         call.client = call.client.take().or(client);
-        call.outage = Some(encounter);
+        call.outage = Some(matched);
         call.enter_outage(OutageNotice { notice, offer, until, next });
         self.state.set_deadline(until, Deadline::Call(id));
         Some(())

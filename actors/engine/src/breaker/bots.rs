@@ -122,7 +122,7 @@ impl Engine {
         let dial = self.auto_dial_mut(id).filter(|dial| task.is_some() && dial.bot_served != Some(true))?;
         dial.bot_served = Some(false);
         if is_open || !is_charged {
-            dial.refund = dial.refunds.rung_refund(format!("{}: {reason}", key.1));
+            dial.refund = dial.refunds.refund_after_ringing(format!("{}: {reason}", key.1));
         }
         Some(())
     }
@@ -152,7 +152,7 @@ impl Engine {
         let held: Vec<_> = self.state.calls.values().filter_map(failed_bot).collect();
         for (id, bot) in &held {
             if let Some(dial) = self.auto_dial_mut(*id) {
-                dial.refund = dial.refunds.rung_refund(format!("cancelled because {bot} failed"));
+                dial.refund = dial.refunds.refund_after_ringing(format!("cancelled because {bot} failed"));
             }
         }
         held.into_iter().map(|(id, _)| id).collect()

@@ -2,7 +2,7 @@
 
 pub(crate) mod admission;
 mod bots;
+pub(crate) mod failure_streaks;
 mod pacing;
-pub(crate) mod runs;
 pub(crate) mod transitions;
 mod trunks;

@@ -54,7 +54,7 @@ impl Engine {
         if self.cps_out(trunk).is_some() {
             take_slot(&mut self.breaker_mut(&trunk_key(trunk)).dialled, now, now);
         }
-        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+        let Some(call) = self.state.calls.get_mut_untracked(&id) else {
             return;
         };
         if call.leg(leg).is_some_and(|row| row.external.is_some()) {

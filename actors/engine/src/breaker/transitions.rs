@@ -32,7 +32,7 @@ impl Engine {
     }
 
     pub(super) fn auto_dial_mut(&mut self, id: CallId) -> Option<&mut AutoDial> {
-        self.state.calls.get_mut_quietly(&id)?.auto_dial.as_deref_mut()
+        self.state.calls.get_mut_untracked(&id)?.auto_dial.as_deref_mut()
     }
 
     pub(super) fn breaker_mut(&mut self, key: &BreakerKey) -> &mut BreakerRow {

@@ -14,7 +14,7 @@ use strowger_model::time::TimeMs;
 use strowger_model::trunk::UNREACHABLE;
 use strowger_state::breaker::BreakerKey;
 
-use super::runs::NO_ANSWER;
+use super::failure_streaks::NO_ANSWER;
 use super::transitions::breaker_of;
 use crate::Engine;
 
@@ -123,7 +123,7 @@ impl Engine {
                 reason,
                 retry_after_ms: (u64::from(seconds.unwrap_or(0)) * 1_000).min(limits::CARRIER_RETRY_AFTER_MAX_MS),
             };
-            self.assign_blame(&key, &failure)
+            self.attribute_failure(&key, &failure)
         };
         let dial = self.auto_dial_mut(id).filter(|dial| dial.progress.leg == leg)?;
         dial.may_have_rung |= may_have_rung;
@@ -135,7 +135,7 @@ impl Engine {
     }
 
     /// Returns the refund, or `None` if the item spends an attempt.
-    fn assign_blame(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
+    fn attribute_failure(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
         let Failure { dial, scope, .. } = failure;
         // A number that repeats the status it was last blamed for says nothing about the trunk.
         if *scope == SipScope::Ambiguous
@@ -160,7 +160,9 @@ impl Engine {
         let streak = &mut self.breaker_mut(key).streak;
         let is_alone = *scope != SipScope::Account && streak.iter().all(|item| item.item == dial.item);
         // Without other calls to compare with, a bad number looks like an outage, so its refunds are capped.
-        if strikes_max.is_some_and(|max| refunds.strikes >= max) || is_alone && refunds.count > limits::LONE_REFUNDS {
+        if strikes_max.is_some_and(|max| refunds.strikes >= max)
+            || is_alone && refunds.count > limits::ISOLATED_FAILURE_REFUNDS_MAX
+        {
             streak.retain(|item| item.item != dial.item);
             if streak.is_empty() {
                 self.close_breaker(key);

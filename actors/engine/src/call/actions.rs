@@ -306,7 +306,7 @@ impl Engine {
             Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
             Action::Help { agent, text } => self.request_help(&(tenant.clone(), agent), text),
             Action::AcknowledgeHelp { agent } => self.clear_help_request(&(tenant.clone(), agent)),
-            Action::Message { agent, text } => self.send_memo(&(tenant.clone(), agent), text),
+            Action::Message { agent, text } => self.send_agent_message(&(tenant.clone(), agent), text),
         }
     }
 }

@@ -3,10 +3,10 @@
 //! The stage sees the answer only once the digit is pressed, so the other phones keep ringing until then.
 
 use strowger_model::call::Cause;
-use strowger_model::call::external::ACCEPT;
+use strowger_model::call::external_leg::ACCEPT;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 
 use crate::Engine;

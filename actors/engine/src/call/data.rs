@@ -103,7 +103,8 @@ impl Engine {
 
     /// Sets variables of a live call, and removes those with an empty value.
     pub(crate) fn set_call_data(&mut self, tenant: &TenantId, id: CallId, data: Variables) -> Result<(), Rejection> {
-        let call = self.state.calls.get_mut_quietly(&id).filter(|call| call.tenant == *tenant && !call.is_cdr_written);
+        let call =
+            self.state.calls.get_mut_untracked(&id).filter(|call| call.tenant == *tenant && !call.is_cdr_written);
         let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let merge = |variables: &mut Variables| {
             for (name, value) in &data {

@@ -59,7 +59,7 @@ impl Engine {
         }
         self.remove_receiver(from, leg, now);
         self.untrack_outbound_leg(from, &old);
-        self.vacate_leg(from, &old.role);
+        self.free_leg_extension(from, &old.role);
         self.track_outbound_call(to);
         Some(moved)
     }

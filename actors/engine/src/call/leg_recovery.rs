@@ -58,7 +58,8 @@ impl Engine {
         if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
             return None;
         }
-        // Undo any release, so that the stage sees a lost phone, not a leg that we hung up (see `rescue_peer`).
+        // Undo any release, so that the stage sees a lost phone, not a leg that we hung up (see
+        // `reroute_orphaned_peer`).
         self.state.calls.leg_mut(id, leg)?.desired = DesiredLegState::Answer;
         Some(Cause::NO_RESPONSE)
     }

@@ -6,7 +6,7 @@ use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::command::{CallArrived, DelayedObservation, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, HoursName, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
@@ -282,13 +282,13 @@ impl Engine {
 
     fn record_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
         // An agent's answer may have been committed first.
-        if let Some(call) = self.state.calls.get_mut_quietly(&id).filter(|call| call.records_hangup_prompt(leg)) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id).filter(|call| call.records_hangup_prompt(leg)) {
             call.hangup_prompt = Some(prompt);
         }
     }
 
     fn confirm_admission(&mut self, id: CallId) {
-        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.unconfirmed_since = None;
         }
     }
@@ -378,7 +378,7 @@ impl Engine {
         self.state.joined.remove(&leg_id);
         self.finish_extension_leg(id, &leg);
         self.disarm_duration(id, leg_id);
-        self.vacate_leg(id, &leg.role);
+        self.free_leg_extension(id, &leg.role);
         self.untrack_outbound_leg(id, &leg);
         if let LegRole::Extension(extension) = &leg.role
             && leg.answered_at.is_none()

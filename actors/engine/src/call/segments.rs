@@ -17,7 +17,7 @@ impl Engine {
         for leg in call.map(|call| newly_ringing(call, &segments)).unwrap_or_default() {
             self.emit_party_event("call.ringing", id, leg);
         }
-        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.segments = segments;
         }
     }

@@ -8,7 +8,7 @@ use strowger_model::crm::Case;
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
 use strowger_model::limits;
-use strowger_model::operations::progress::ClusterJob;
+use strowger_model::operations::job_cursor::ClusterJob;
 use strowger_model::outbound::task::Task;
 use strowger_model::ports::time::{ClockStep, OUTAGE_MS_MAX, StepCause};
 use strowger_model::ports::{Rows, Table};

@@ -172,7 +172,7 @@ impl Engine {
             self.close_lost_bill(leg.id);
             self.state.joined.remove(&leg.id);
             self.untrack_outbound_leg(id, leg);
-            self.vacate_leg(id, &leg.role);
+            self.free_leg_extension(id, &leg.role);
             if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
                 // The phone is busy until the carrier releases the lost leg, so `redial_released_leg` redials it later.
                 if leg.desired == DesiredLegState::Alert

@@ -15,7 +15,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, NodeId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::operations::removed::Removal;
+use strowger_model::operations::removed_objects::Removal;
 use strowger_model::ports::Rows;
 use strowger_model::security::ownership::NameKind;
 use strowger_model::site::row::SiteRow;
@@ -136,7 +136,7 @@ impl Engine {
             return Reply::Refused(Rejection::Conflict(reason));
         }
         if level >= 3 && !self.has_level(3) {
-            self.presume_inboxes_connected();
+            self.assume_inboxes_connected();
             self.state.meta.level_3_at = Some(self.state.meta.now);
         }
         self.state.meta.feature_level = level;
@@ -193,7 +193,7 @@ impl Engine {
         }
         let legs: Vec<_> = self.state.orphaned_legs.keys().copied().collect();
         self.orphaned_legs_released(&legs);
-        self.state.compare = strowger_state::compare::CompareRow::default();
+        self.state.compare = strowger_state::divergence::CompareRow::default();
         self.state.batch.compare = true;
         // The new cluster has a different key, so its admin token differs anyway.
         self.state.meta.admin_renewals = 0;

@@ -524,8 +524,9 @@ fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageCon
         return false;
     };
     let parent = draft.envelope.parent.and_then(|id| read::message(rows, id));
-    let is_side = draft.envelope.is_forward || parent.is_some_and(|message| message.content.envelope.is_side);
-    is_side != (sent.envelope.is_forward || sent.envelope.is_side)
+    let is_side_thread =
+        draft.envelope.is_forward || parent.is_some_and(|message| message.content.envelope.is_side_thread);
+    is_side_thread != (sent.envelope.is_forward || sent.envelope.is_side_thread)
 }
 
 fn is_queued(row: &ConversationRow) -> bool {

@@ -31,7 +31,7 @@ impl Engine {
         self.check_recipients(row, envelope)?;
         envelope.from = participants::reply_address(rows, &spec.email, row);
         envelope.signature = site.email_signature(&row.account, author);
-        envelope.is_side = !row.is_customer_in(envelope);
+        envelope.is_side_thread = !row.is_customer_in(envelope);
         let parent = match envelope.parent {
             Some(id) => {
                 let found = read::message(rows, id).filter(|_| id.conversation == row.id);
@@ -50,7 +50,7 @@ impl Engine {
             )));
         }
         envelope.is_quoting &= !envelope.is_forward;
-        if envelope.is_quoting && parent.content.envelope.is_side && !envelope.is_side {
+        if envelope.is_quoting && parent.content.envelope.is_side_thread && !envelope.is_side_thread {
             return Err(Rejection::Conflict(format!(
                 "message {seq} belongs to a side thread, and cannot be quoted to the customer"
             )));

@@ -116,7 +116,7 @@ impl Engine {
     pub(crate) fn last_agent_of<'r>(&self, row: &'r ConversationRow) -> Option<&'r AgentId> {
         let ownership_history = self.ownership_history(&row.tenant);
         row.agent.as_ref().filter(|agent| {
-            ownership_history.has_same_custody(NameKind::Agent, agent.as_str(), row.id.0)
+            ownership_history.is_same_generation(NameKind::Agent, agent.as_str(), row.id.0)
                 || row.owner.is_some() && row.owner == self.ownership_for(row, agent)
         })
     }
@@ -126,7 +126,7 @@ impl Engine {
         let exists = self.site(&row.tenant)?.agents.contains_key(agent);
         (exists && self.has_level(3) && !row.is_live_chat()).then(|| ConversationOwner {
             agent: agent.clone(),
-            custody: self.ownership_history(&row.tenant).custody_of(NameKind::Agent, agent.as_str()),
+            generation: self.ownership_history(&row.tenant).generation_of(NameKind::Agent, agent.as_str()),
         })
     }
 

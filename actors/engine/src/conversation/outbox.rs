@@ -54,7 +54,7 @@ impl Engine {
             counters.messages_out += u64::from(is_outbound);
         });
         if matches!(sender, MessageSender::Agent(_))
-            && !content.envelope.is_side
+            && !content.envelope.is_side_thread
             && let Some(since) = row.unanswered_since.take()
             && row.first_response_ms.is_none()
         {

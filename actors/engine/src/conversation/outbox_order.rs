@@ -53,7 +53,7 @@ impl Engine {
 
     fn is_sequenced(&self, row: &ConversationRow, message: &Message) -> bool {
         // A third party's mail server must not hold up replies to the customer.
-        let is_independent = message.content.envelope.is_side || !message.undelivered.is_empty();
+        let is_independent = message.content.envelope.is_side_thread || !message.undelivered.is_empty();
         self.has_level(3) && !is_independent && row.medium() != Medium::Fax && task_id(message).is_none()
     }
 }

@@ -37,7 +37,7 @@ impl Engine {
     }
 
     /// Keeps chat online when level 3 is activated. Only the inboxes of agents who never took a chat can then time out.
-    pub(crate) fn presume_inboxes_connected(&mut self) {
+    pub(crate) fn assume_inboxes_connected(&mut self) {
         let agents = self.state.agents.iter().filter(|_| self.uses_chat());
         let agents: Vec<_> = agents.map(|(key, agent)| (key.clone(), agent.signed_in)).collect();
         for (key, is_signed_in) in agents {

@@ -109,7 +109,7 @@ impl Engine {
         }
         let envelope = &mut *new.content.envelope;
         envelope.is_third_party = role == SenderRole::ThirdParty;
-        envelope.is_side = envelope.is_third_party && !row.is_customer_in(envelope);
+        envelope.is_side_thread = envelope.is_third_party && !row.is_customer_in(envelope);
         envelope.is_automatic = new.routing == InboundRouting::Store;
         // `Reply-To` names the customer of a new conversation, and cannot redirect an existing one.
         let is_redirected = envelope.is_third_party || !row.is_customer_address(&new.from.address);
@@ -137,7 +137,7 @@ impl Engine {
         let answer = SurveyAnswer::parse(content)?;
         // After reopening, the survey stays open until an agent writes to the customer again.
         let last_outbound = participants::recent(rows, row)
-            .find(|message| message.sender != MessageSender::Customer && !message.content.envelope.is_side);
+            .find(|message| message.sender != MessageSender::Customer && !message.content.envelope.is_side_thread);
         (is_pending || last_outbound?.sender == MessageSender::Automatic).then_some(answer)
     }
 

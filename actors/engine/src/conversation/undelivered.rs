@@ -87,7 +87,7 @@ impl Engine {
                 return Err(refusal("has several undelivered recipients; name one in `replaces`"));
             }
         };
-        if envelope.is_side && row.is_customer_address(&to) {
+        if envelope.is_side_thread && row.is_customer_address(&to) {
             return Err(refusal("belongs to a side thread, and cannot be resent to the customer"));
         }
         for address in envelope.to.iter_mut().chain(&mut envelope.cc).filter(|address| is_same_address(address, &old)) {

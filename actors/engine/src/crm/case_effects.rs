@@ -10,7 +10,7 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::ids::{AccountId, CampaignName};
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::{EMAIL, NAME, TaskData, address_key};
+use strowger_model::outbound::personalisation::{EMAIL, NAME, TaskData, address_key};
 use strowger_model::outbound::task::{NewTask, is_do_not_call, keys};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;

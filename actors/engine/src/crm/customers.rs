@@ -10,8 +10,8 @@ use strowger_model::call::data::failed_verification;
 use strowger_model::command::{CallArrived, ImportBatch, Rejection, Reply, SyncUpdate};
 use strowger_model::crm::customer::{customers_by_number, index_rows, read_customer};
 use strowger_model::crm::file_merge::FileColumns;
-use strowger_model::crm::journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::merge::{canonical_id, read_merged, restore_merged_numbers};
+use strowger_model::crm::undo_journal::{self, ImportedChange, ImportedContact};
 use strowger_model::crm::{
     Customer, DerivedProfile, HistoricalContact, HistorySubject, ImportRow, Interaction, Profile, WrittenBy, field,
     keys,
@@ -410,7 +410,7 @@ impl Engine {
                 customer: id.clone(),
                 id: contact.id,
                 at: contact.at,
-                digest: journal::digest(&contact, contact.at),
+                digest: undo_journal::digest(&contact, contact.at),
                 replaced: existing.clone().map(Box::new),
                 last_contact_at: before,
             })

@@ -15,7 +15,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::{customers_by_number, index_rows, read_customer};
 use strowger_model::crm::erasure::{ErasedCounts, ErasureTableCounts, ManualAction};
 use strowger_model::crm::ownership::SubjectScope;
-use strowger_model::crm::sharing::shared_addresses;
+use strowger_model::crm::shared_address::shared_addresses;
 use strowger_model::crm::{Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys};
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;

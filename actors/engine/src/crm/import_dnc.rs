@@ -2,7 +2,7 @@
 //! only until then can an undo remove them.
 
 use strowger_model::command::{ImportBatch, Rejection, Reply};
-use strowger_model::crm::journal::ImportedChange;
+use strowger_model::crm::undo_journal::ImportedChange;
 use strowger_model::crm::{WrittenBy, keys};
 use strowger_model::ids::TenantId;
 use strowger_model::limits;

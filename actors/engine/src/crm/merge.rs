@@ -1,7 +1,7 @@
 //! Merges duplicate customers.
 //!
 //! The customer record and all in-memory state change with the command. Contacts, records, cases and tasks are moved in
-//! batches (`merged.rs`).
+//! batches (`merge_batches.rs`).
 //!
 //! Invariants: a merged id resolves to the surviving customer, never to another merged id; DNC entries stay in force,
 //! whichever of the two had the numbers.
@@ -20,7 +20,7 @@ use strowger_model::outbound::task::dnc_entries;
 use strowger_model::ports::{Rows, Table};
 
 use crate::Engine;
-use crate::crm::merged::merged_rejection;
+use crate::crm::merge_batches::merged_rejection;
 
 impl Engine {
     /// Merges customer `from` into `into`. Idempotent.

@@ -6,10 +6,10 @@
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::file_merge::{ColumnHashes, FileColumns};
-use strowger_model::crm::journal::ImportedChange;
 use strowger_model::crm::lead::owner_index_key;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::record::read_record;
+use strowger_model::crm::undo_journal::ImportedChange;
 use strowger_model::crm::{HistorySubject, Record, RecordContent, Version, WrittenBy, field, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CustomerId, KindName, RecordId, TenantId};

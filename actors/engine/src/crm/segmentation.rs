@@ -142,7 +142,7 @@ impl Engine {
         for id in std::mem::take(&mut self.state.batch.dirty_customers.called_back) {
             let call = self.state.calls.get(&id);
             let customer = call.and_then(|call| read_customer(rows, &call.tenant, call.customer.as_ref()?));
-            if let Some((customer, call)) = customer.zip(self.state.calls.get_mut_quietly(&id)) {
+            if let Some((customer, call)) = customer.zip(self.state.calls.get_mut_untracked(&id)) {
                 call.tier = customer.tier().map(str::to_owned);
                 call.summary.offer_segment = customer.derived.offer_segment;
             }

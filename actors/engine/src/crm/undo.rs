@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{CaseList, find_cases};
 use strowger_model::crm::customer::read_customer;
-use strowger_model::crm::journal::{
-    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason, digest,
-};
 use strowger_model::crm::merge::{canonical_id, merged_into, read_merged};
 use strowger_model::crm::record::read_record;
+use strowger_model::crm::undo_journal::{
+    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason, digest,
+};
 use strowger_model::crm::{Customer, ImportRow, Interaction, Record, VersionContent, WrittenBy, keys};
 use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;

@@ -16,7 +16,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::quality::ReviewChange;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::{QueueSpec, Site};
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsEvent, Subject, interval_start};
 use strowger_model::targets::canary::CanaryMark;
 use strowger_model::training::{Training, TrainingRow};

@@ -17,7 +17,7 @@ impl Engine {
         check_text("the sentence", &text, limits::AGENT_MESSAGE_BYTES)?;
         self.check_signed_in(key)?;
         let now = self.state.meta.now;
-        let agent = self.state.agents.get_mut_quietly(key);
+        let agent = self.state.agents.get_mut_untracked(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         let is_busy = agent.activity != AgentActivity::Idle;
         let queue = agent.serving.clone().filter(|_| is_busy);
@@ -33,7 +33,7 @@ impl Engine {
         if agent.desktop.help.is_none() {
             return Ok(());
         }
-        if let Some(agent) = self.state.agents.get_mut_quietly(key) {
+        if let Some(agent) = self.state.agents.get_mut_untracked(key) {
             agent.desktop.help = None;
         }
         self.event("agent.help_seen", &key.1, []);
@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// Sends an agent a message, which also clears their help request.
-    pub(crate) fn send_memo(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
+    pub(crate) fn send_agent_message(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
         check_text("the message", &text, limits::AGENT_MESSAGE_BYTES)?;
         if text.trim().is_empty() {
             return Err(Rejection::Conflict("the message is empty".to_owned()));
@@ -51,7 +51,7 @@ impl Engine {
         let now = self.state.meta.now;
         let from = self.state.batch.author.clone().unwrap_or_default();
         let fields = [("from", Value::from(from.as_str())), ("text", text.as_str().into())];
-        let agent = self.state.agents.get_mut_quietly(key);
+        let agent = self.state.agents.get_mut_untracked(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         let messages = &mut agent.desktop.messages;
         if messages.len() >= limits::MESSAGES_PER_AGENT {

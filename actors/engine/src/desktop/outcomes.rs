@@ -123,7 +123,7 @@ impl Engine {
         if last.task.is_some() {
             return self.begin_wrap_up(&key, last);
         }
-        if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+        if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
             agent.desktop.last = Some(last);
         }
         self.mark_draft_pending(&key);
@@ -471,7 +471,7 @@ impl Engine {
         let mut is_continued = live.is_some_and(|call| call.summary.note_by(agent_id, &author).is_some());
         let note = self.note_entry(agent.clone(), text);
         let key = agent.map(|agent| (tenant.clone(), agent));
-        let row = key.and_then(|key| self.state.agents.get_mut_quietly(&key));
+        let row = key.and_then(|key| self.state.agents.get_mut_untracked(&key));
         let last = row.and_then(|row| row.desktop.last.as_mut());
         if let Some(last) = last.filter(|last| last.call == id) {
             is_continued |= std::mem::replace(&mut last.has_note, true);
@@ -551,7 +551,7 @@ impl Engine {
             self.state.batch.late_summaries.push((id, entry));
             return;
         }
-        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+        let Some(call) = self.state.calls.get_mut_untracked(&id) else {
             return;
         };
         call.summary.write(entry);

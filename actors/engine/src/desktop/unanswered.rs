@@ -51,7 +51,7 @@ impl Engine {
             }
         });
         let at = self.state.meta.now;
-        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
+        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_untracked(&key)) {
             agent.desktop.unanswered = Some(UnansweredCall { call: id, cause, at });
         }
     }

@@ -1,4 +1,4 @@
-//! Emergency calls: the rules that `apply` runs.
+//! Emergency call state transitions.
 
 mod callback;
 mod preemption;

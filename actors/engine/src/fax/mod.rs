@@ -1,4 +1,4 @@
-//! Fax line rules.
+//! Fax state transitions.
 
 mod dispatch;
 mod stages;

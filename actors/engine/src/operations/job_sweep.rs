@@ -9,7 +9,7 @@ use strowger_model::operations::event::{EventRow, event_key, event_position};
 use strowger_model::operations::job::{
     EXPIRED, JOB_BATCH, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId, RemovedWebhook, TARGET_REMOVED,
 };
-use strowger_model::operations::progress::ClusterJob;
+use strowger_model::operations::job_cursor::ClusterJob;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;
 use strowger_state::tables::operations::{EVENT, JOB};
@@ -167,7 +167,7 @@ impl Engine {
             {
                 has_expired = true;
                 self.delete_job(rows, queue, &row.status.job.item);
-                if (row.is_detached || self.is_overtaken_report(&row)) && row.status.state.is_open() {
+                if (row.is_detached || self.is_report_behind_cursor(&row)) && row.status.state.is_open() {
                     self.state.batch.expired_jobs.push((queue.clone(), row.status.job));
                 }
             }

@@ -174,7 +174,7 @@ impl Engine {
     pub(crate) fn close_restored_jobs(&mut self, rows: &mut dyn Rows) {
         for queue in self.state.job_queues.keys().cloned().collect::<Vec<_>>() {
             for row in queue.rows(&*rows, true).collect::<Vec<_>>() {
-                if row.is_detached || self.is_overtaken_report(&row) || row.status.state == JobState::Running {
+                if row.is_detached || self.is_report_behind_cursor(&row) || row.status.state == JobState::Running {
                     let status =
                         JobStatus::new(row.status.job, JobState::Unknown, "it was queued in the restored data");
                     self.set_job_status(rows, &queue, status);

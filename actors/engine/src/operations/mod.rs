@@ -3,10 +3,10 @@
 mod alarms;
 mod dead_letters;
 mod idempotency;
+mod job_cursors;
 mod job_rows;
 mod job_sweep;
 pub(crate) mod jobs;
-mod progress;
-mod removed;
+mod removed_objects;
 mod restore_hold;
 mod retention;

@@ -3,7 +3,7 @@
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::command::Reply;
 use strowger_model::conversation::Medium;
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::operations::restore_hold::{HeldWork, RestoreHold, RestoreHoldChange};
 use strowger_model::time::TimeMs;
 

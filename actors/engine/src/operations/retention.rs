@@ -7,7 +7,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
 use strowger_model::limits;
 use strowger_model::operations::job::{Job, JobKind, MAIL_TARGET, QueueId};
-use strowger_model::operations::removed::{RemovedContent, RemovedRow};
+use strowger_model::operations::removed_objects::{RemovedContent, RemovedRow};
 use strowger_model::outbound::task::{keys as task_keys, read_task};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::recording::RecordingRow;
@@ -70,7 +70,7 @@ impl Engine {
         for (key, value) in scan_all(rows, table, Vec::new(), after) {
             // Unreadable rows are deleted only from the event table.
             match declared.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
-                None | Some(Age::Young) => return false,
+                None | Some(Age::Unexpired) => return false,
                 Some(_) if budget == 0 => return true,
                 Some(Age::Skipped) => advances = false,
                 Some(Age::Expired) => {

@@ -5,7 +5,7 @@ use strowger_model::command::Rejection;
 use strowger_model::conversation::MessageStatus;
 use strowger_model::ids::{AccountId, CallId, CampaignName, FlowName, TenantKey};
 use strowger_model::limits;
-use strowger_model::outbound::recipient::VARIANT;
+use strowger_model::outbound::personalisation::VARIANT;
 use strowger_model::outbound::response::{SurveyStatus, TaskMessage};
 use strowger_model::outbound::task::{Task, TaskState, read_task};
 use strowger_model::ports::Rows;
@@ -14,7 +14,7 @@ use strowger_model::site::{CampaignSpec, ContentSpec, Script, Site};
 use crate::Engine;
 use crate::call::stages::playback::ANSWERED;
 use crate::outbound::call_list::campaign_of;
-use crate::outbound::eligibility::Outreach;
+use crate::outbound::eligibility::ContactMethod;
 use crate::outbound::messages::compose;
 
 impl Engine {
@@ -49,7 +49,7 @@ impl Engine {
         key: &TenantKey<CampaignName>,
         content: &ContentSpec,
     ) -> Result<(), Rejection> {
-        let found = self.next_eligible_task(rows, key, Outreach::Call)?;
+        let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
         let variables = content.task_variables(rows, &found.task, self.state.meta.feature_level);
         let id = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
         let call = id.and_then(|id| self.state.calls.get_mut(&id));
@@ -64,7 +64,7 @@ impl Engine {
         (site, spec): (&Site, &CampaignSpec),
         account: &AccountId,
     ) -> Result<(), Rejection> {
-        let (before, now) = (self.next_eligible_task(rows, key, Outreach::Text)?.task, self.state.meta.now);
+        let (before, now) = (self.next_eligible_task(rows, key, ContactMethod::Text)?.task, self.state.meta.now);
         let mut task = Task { state: TaskState::Done, note: String::new(), ..before.clone() };
         // The outbox has capacity, so a rejection is specific to this recipient.
         let message =

@@ -85,7 +85,7 @@ impl Engine {
     }
 
     /// Removes an attempt that the person cannot have noticed.
-    pub(crate) fn unlog_attempt(&mut self, rows: &mut dyn Rows, task: &Task, attempt: LoggedAttempt) {
+    pub(crate) fn remove_logged_attempt(&mut self, rows: &mut dyn Rows, task: &Task, attempt: LoggedAttempt) {
         self.edit_attempt_log(rows, task.attempt_log_keys(attempt.0), |attempts| {
             attempts.retain(|other| *other != attempt)
         });

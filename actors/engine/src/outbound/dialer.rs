@@ -26,7 +26,7 @@ use strowger_state::outbound::dialer::TaskAssignee;
 use crate::Engine;
 use crate::breaker::admission::DialTarget;
 use crate::crm::customers::set_call_customer;
-use crate::outbound::eligibility::{EligibleTask, Outreach};
+use crate::outbound::eligibility::{ContactMethod, EligibleTask};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskRequest {
@@ -148,10 +148,13 @@ impl Engine {
         let lists = std::iter::once(keys::reserved_for(tenant, agent)).chain(lists);
         let mut budget = limits::TASKS_SCANNED;
         let mut last_rejection = None;
-        let outreach =
-            if is_auto_dialled { Outreach::Agent(&assignee.station) } else { Outreach::Requested(&assignee.station) };
+        let method = if is_auto_dialled {
+            ContactMethod::Agent(&assignee.station)
+        } else {
+            ContactMethod::Requested(&assignee.station)
+        };
         for (index, list) in lists.enumerate() {
-            let is_promised = index == 0;
+            let is_agent_callback = index == 0;
             for (key, _) in rows.scan(Table::TaskIndex, &list, None, budget) {
                 if keys::time_of(&key).is_none_or(|due| due > self.state.meta.now) {
                     break;
@@ -164,13 +167,13 @@ impl Engine {
                 });
                 let Some((task, spec)) = task else { continue };
                 budget = budget.saturating_sub(1);
-                match self.check_eligibility(rows, (site, spec), task, outreach) {
+                match self.check_eligibility(rows, (site, spec), task, method) {
                     Ok(Some(found)) => return Ok(found),
                     Ok(None) => {}
                     Err(rejection) => {
                         last_rejection = Some(rejection);
                         // The promised list spans several campaigns; every other list belongs to one.
-                        if !is_promised {
+                        if !is_agent_callback {
                             break;
                         }
                     }
@@ -180,7 +183,7 @@ impl Engine {
         if uses_rotation {
             let mut turn = self.campaign_turn(rows, tenant, &campaigns);
             while let Some(key) = turn.front() {
-                match self.next_eligible_task(rows, &key, outreach) {
+                match self.next_eligible_task(rows, &key, method) {
                     Ok(found) => {
                         self.charge_turn(&turn);
                         return Ok(found);

@@ -23,7 +23,7 @@ use crate::outbound::call_list::campaign_of;
 use crate::outbound::lead_partitions::DialCursor;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Outreach<'a> {
+pub(crate) enum ContactMethod<'a> {
     /// By the agent at this extension.
     Agent(&'a TenantKey<Extension>),
     /// Like `Agent`, but explicitly requested. The call waits for `cps_out` instead of being rejected.
@@ -63,7 +63,7 @@ impl Engine {
         &mut self,
         rows: &mut dyn Rows,
         (tenant, name): &TenantKey<CampaignName>,
-        outreach: Outreach<'_>,
+        method: ContactMethod<'_>,
     ) -> Result<EligibleTask, Rejection> {
         let site = self.known_site(tenant)?.clone();
         let spec = campaign_of(&site, name)?;
@@ -78,7 +78,7 @@ impl Engine {
         for _ in 0..limits::TASKS_SCANNED {
             let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
             if let Some(task) = read_task(rows, tenant, next.ok_or_else(no_task_due)?)
-                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, outreach)?
+                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, method)?
             {
                 return Ok(found);
             }
@@ -91,7 +91,7 @@ impl Engine {
         rows: &mut dyn Rows,
         (site, spec): (&Site, &CampaignSpec),
         before: Task,
-        outreach: Outreach<'_>,
+        method: ContactMethod<'_>,
     ) -> Result<Option<EligibleTask>, Rejection> {
         if self.is_list_inactive(&before) {
             return Ok(None);
@@ -105,7 +105,7 @@ impl Engine {
         // Checked at dial time, because an opt-out or a site change may have come after the task was created.
         let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
             Some((state, reason)) => (task.number, Verdict::Close(state, reason)),
-            None => self.choose_number((site, spec), (&task, &history), outreach),
+            None => self.choose_number((site, spec), (&task, &history), method),
         };
         match verdict {
             Verdict::Call(to) => {
@@ -175,10 +175,10 @@ impl Engine {
         &self,
         campaign: (&Site, &CampaignSpec),
         (task, history): (&Task, &PersonHistory),
-        outreach: Outreach<'_>,
+        method: ContactMethod<'_>,
     ) -> (E164, Verdict) {
-        let evaluate = |number| (number, self.verdict(campaign, (task, history), number, outreach));
-        let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(outreach, Outreach::Text));
+        let evaluate = |number| (number, self.verdict(campaign, (task, history), number, method));
+        let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(method, ContactMethod::Text));
         // `None` sorts first, so any verdict beats a deferral, and a tie keeps the rotation order.
         let best = rotation.map(evaluate).min_by_key(|(_, verdict)| match verdict {
             Verdict::Defer(at, _) => Some(*at),
@@ -192,7 +192,7 @@ impl Engine {
         (site, spec): (&Site, &CampaignSpec),
         (task, history): (&Task, &PersonHistory),
         number: E164,
-        outreach: Outreach<'_>,
+        method: ContactMethod<'_>,
     ) -> Verdict {
         if let Some(opens_at) = self.calling_hours_open_at(site, spec, number, &task.lead.time_zones) {
             return Verdict::Defer(opens_at, "outside the hours of the campaign");
@@ -200,23 +200,23 @@ impl Engine {
         if let Some((at, reason)) = history.deferral((site, spec), self.state.meta.now) {
             return Verdict::Defer(at, reason);
         }
-        let verdict = self.route_verdict((site, spec), number, outreach);
-        let (Verdict::Call(to), false) = (&verdict, matches!(outreach, Outreach::Text)) else {
+        let verdict = self.route_verdict((site, spec), number, method);
+        let (Verdict::Call(to), false) = (&verdict, matches!(method, ContactMethod::Text)) else {
             return verdict;
         };
         let target = DialTarget { to, trunk: spec.trunk.as_ref(), refunds: task.refunds };
         self.bot_hold(site, &spec.content)
             .or_else(|| self.dial_hold(site, target))
-            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(outreach, Outreach::Requested(_)))
+            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(method, ContactMethod::Requested(_)))
             .map_or(verdict, Verdict::Held)
     }
 
     /// Resolves the dial string for a task's number, and checks routes and limits.
-    fn route_verdict(&self, (site, spec): (&Site, &CampaignSpec), number: E164, outreach: Outreach<'_>) -> Verdict {
-        let station = match outreach {
-            Outreach::Agent(station) | Outreach::Requested(station) => Some(station),
-            Outreach::Call => None,
-            Outreach::Text => return self.message_verdict((site, spec), number),
+    fn route_verdict(&self, (site, spec): (&Site, &CampaignSpec), number: E164, method: ContactMethod<'_>) -> Verdict {
+        let station = match method {
+            ContactMethod::Agent(station) | ContactMethod::Requested(station) => Some(station),
+            ContactMethod::Call => None,
+            ContactMethod::Text => return self.message_verdict((site, spec), number),
         };
         if let Err(rejection) = self.admit_campaign_call() {
             return Verdict::Stop(rejection);

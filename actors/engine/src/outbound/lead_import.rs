@@ -12,7 +12,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::outbound::lead::{Lead, LeadClosure, is_heading};
 use strowger_model::outbound::lead_id::IdMatch;
 use strowger_model::outbound::list::DEFAULT_LIST;
-use strowger_model::outbound::recipient::{EMAIL, address_key};
+use strowger_model::outbound::personalisation::{EMAIL, address_key};
 use strowger_model::outbound::task::{NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
@@ -183,7 +183,7 @@ impl Engine {
         };
         let prefix = keys::by_external_id(tenant, &request.campaign, hash);
         let mut found = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
-        found.retain(|task| self.is_current_custody(tenant, &task.campaign, task.id.0));
+        found.retain(|task| self.is_current_generation(tenant, &task.campaign, task.id.0));
         let task = identify_lead(row, &found)?.clone();
         (request.number, request.customer, request.data) = (Some(task.number), task.customer, task.data);
         Ok(())
@@ -243,7 +243,7 @@ impl Engine {
     /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
     /// True if an existing row has changed.
     fn update_lead(&mut self, rows: &mut dyn Rows, before: &Task, row: &Task, matches: &[Task]) -> bool {
-        if !self.is_current_custody(&before.tenant, &before.campaign, before.id.0) {
+        if !self.is_current_generation(&before.tenant, &before.campaign, before.id.0) {
             return false;
         }
         let mut task = before.clone();

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use strowger_model::ids::{CampaignName, ListId, TaskId, TenantId};
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::stable_hash;
+use strowger_model::outbound::personalisation::stable_hash;
 use strowger_model::outbound::task::{Task, keys, read_task};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{CampaignSpec, Site};

@@ -9,7 +9,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::outbound::lead::LeadClosure;
 use strowger_model::outbound::list::{LeadList, ListError, ListKey, ListSweep, RecycleFilter, SweepAction};
-use strowger_model::outbound::recipient::EMAIL;
+use strowger_model::outbound::personalisation::EMAIL;
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, keys, read_task};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::time::TimeMs;

@@ -8,7 +8,7 @@ use strowger_model::crm::case::appointment::{BOOKING_HEADER, is_current_booking}
 use strowger_model::ids::AccountId;
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::{EMAIL, NAME, address_key, is_address_key, render_template};
+use strowger_model::outbound::personalisation::{EMAIL, NAME, address_key, is_address_key, render_template};
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use strowger_model::ports::Rows;
 use strowger_model::security::spending::{Limit, Payer};

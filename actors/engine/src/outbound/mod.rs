@@ -1,7 +1,9 @@
 //! Outbound campaign state transitions.
 
 mod abandon_limit;
+mod agent_sharing;
 mod agentless;
+mod agentless_dial;
 pub(crate) mod attempt_caps;
 mod blending;
 pub(crate) mod call_list;
@@ -11,14 +13,12 @@ pub(crate) mod eligibility;
 mod lead_import;
 pub(crate) mod lead_partitions;
 mod lists;
-mod machine_mark;
+mod machine_outcome;
 pub(crate) mod messages;
 mod predictive;
 mod refunds;
 mod responses;
 mod results;
 mod shared_pacing;
-mod sharing;
 pub(crate) mod stages;
-mod unattended;
 mod unsubscribe;

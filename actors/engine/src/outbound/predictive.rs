@@ -11,7 +11,7 @@ use strowger_model::ports::Rows;
 
 use crate::Engine;
 use crate::outbound::dialer::TaskRequest;
-use crate::outbound::eligibility::Outreach;
+use crate::outbound::eligibility::ContactMethod;
 
 impl Engine {
     /// Starts the calls of a plan. If none is started, the rejection gives the reason.
@@ -31,7 +31,7 @@ impl Engine {
         let (mut result, mut started, mut surplus) = (Ok(()), 0, plan.surplus);
         for agent in self.ready_for_campaign(&key) {
             let is_planned = plan.reserved.contains(&agent.1);
-            if !is_planned && !self.has_promised_call(rows, &agent, &key.1) {
+            if !is_planned && !self.has_reserved_callback(rows, &agent, &key.1) {
                 continue;
             }
             result = if is_planned && self.has_level(3) {
@@ -69,7 +69,7 @@ impl Engine {
                 let reason = "the abandon limit admits no further surplus call";
                 return Err(Rejection::Conflict(reason.to_owned()));
             }
-            let found = self.next_eligible_task(rows, key, Outreach::Call)?;
+            let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
             if found.needs_agent {
                 // The task is at the head of the list, so the next free agent gets it. That invalidates the rest of the
                 // plan.
@@ -97,14 +97,14 @@ impl Engine {
         self.take_next_task(rows, agent, Some(campaign), TaskRequest::AutoDial).map(drop)
     }
 
-    fn has_promised_call(
+    fn has_reserved_callback(
         &self,
         rows: &dyn Rows,
         (tenant, agent): &TenantKey<AgentId>,
         campaign: &CampaignName,
     ) -> bool {
-        let promised =
+        let reserved =
             tasks_by_index(rows, tenant, (&keys::reserved_for(tenant, agent), None), limits::TASKS_SCANNED_PER_CONTACT);
-        promised.iter().any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
+        reserved.iter().any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
     }
 }

@@ -15,10 +15,10 @@ impl Engine {
     pub(crate) fn remove_attempt(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId) -> Option<()> {
         let index = task.attempts.iter().position(|attempt| attempt.call == call)?;
         let started_at = task.attempts.remove(index).at;
-        self.unlog_attempt(rows, task, (started_at, call.0));
+        self.remove_logged_attempt(rows, task, (started_at, call.0));
         task.tries = task.tries.saturating_sub(1);
         let day = self.site(&task.tenant)?.tariff.periods(started_at).day;
-        self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone())).uncount_call(day);
+        self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone())).decrement_calls(day);
         Some(())
     }
 
@@ -106,7 +106,7 @@ impl Engine {
             if dispute.call != call || dispute.is_callee_result != refunds.known_status.is_some() {
                 None
             } else if dispute.has_rung {
-                refunds.rung_refund(reason)
+                refunds.refund_after_ringing(reason)
             } else {
                 Some(Refund { refunds, delay_ms: Some(1), reason, has_rung: false })
             }

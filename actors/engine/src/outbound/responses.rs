@@ -11,7 +11,7 @@ use strowger_model::call::{Disposition, LegRole};
 use strowger_model::command::Rejection;
 use strowger_model::ids::{CallId, TaskId, TenantId};
 use strowger_model::limits;
-use strowger_model::outbound::recipient::is_machine;
+use strowger_model::outbound::personalisation::is_machine;
 use strowger_model::outbound::response::{SurveyStatus, is_in_cell};
 use strowger_model::outbound::task::{Task, read_task};
 use strowger_model::ports::Rows;

@@ -172,7 +172,7 @@ impl Engine {
     pub(crate) fn task_offer_missed(&mut self, id: CallId) {
         if let Some(key) = self.auto_dialled_agent(id) {
             self.count_missed(&key, limits::MISSED_DIALLER_CALLS_MAX);
-            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+            if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
                 // A callee cannot wait for this agent, who gets only progressive calls until the next prompt answer.
                 agent.answers_promptly = false;
             }
@@ -184,7 +184,7 @@ impl Engine {
         let key = self.auto_dialled_agent(id);
         let call = self.state.calls.get(&id).filter(|call| call.predictive_status().is_some());
         let ring_ms = call.and_then(CallRow::caller).map(|leg| self.state.meta.now.since(leg.started_at));
-        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
+        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_untracked(&key)) {
             agent.missed = 0;
             if let Some(ring_ms) = ring_ms {
                 agent.answers_promptly = ring_ms <= limits::FAST_ANSWER_MS;

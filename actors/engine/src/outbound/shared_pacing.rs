@@ -13,7 +13,7 @@ use strowger_model::trunk::splitmix64;
 
 use crate::Engine;
 use crate::outbound::dialer::TaskRequest;
-use crate::outbound::eligibility::Outreach;
+use crate::outbound::eligibility::ContactMethod;
 
 /// The cost of a reserved agent, in permille of an answer.
 const AGENT_COST: u32 = 1_000;
@@ -92,7 +92,7 @@ impl Engine {
         let mut turn = self.campaign_turn(rows, &planner.0, campaigns);
         let mut rejection = Rejection::NoTaskDue(format!("no task of campaign {} is due", planner.1));
         while let Some(key) = turn.front() {
-            match self.dial_contender(rows, (planner, pool), &key) {
+            match self.dial_for_campaign(rows, (planner, pool), &key) {
                 Ok(None) => return Ok(None),
                 Ok(cost) => {
                     self.charge_turn(&turn);
@@ -106,13 +106,13 @@ impl Engine {
         Err(rejection)
     }
 
-    fn dial_contender(
+    fn dial_for_campaign(
         &mut self,
         rows: &mut dyn Rows,
         (planner, pool): (&CampaignKey, &[TenantKey<AgentId>]),
         key: &CampaignKey,
     ) -> Result<Option<u32>, Rejection> {
-        let found = self.next_eligible_task(rows, key, Outreach::Call)?;
+        let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
         let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive);
         // The forecast holds only if every agent in the pool can take the call.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));

@@ -4,7 +4,7 @@ use strowger_model::conversation::keywords::{is_bare_opt_out, is_unsubscribe};
 use strowger_model::conversation::{InboundMessage, InboundRouting, Medium, read, reply_text};
 use strowger_model::crm::Direction;
 use strowger_model::ids::TenantId;
-use strowger_model::outbound::recipient::address_key;
+use strowger_model::outbound::personalisation::address_key;
 use strowger_model::ports::Rows;
 
 use crate::Engine;

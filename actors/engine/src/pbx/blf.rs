@@ -141,7 +141,7 @@ impl Engine {
     }
 
     /// Wakes the watchers of every extension whose state this entry may have changed. Calls that ended in it have
-    /// already done so (`vacate_leg`).
+    /// already done so (`free_leg_extension`).
     pub(crate) fn wake_all_watchers(&mut self) {
         if self.state.watchers.is_empty() {
             return;

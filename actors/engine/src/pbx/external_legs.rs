@@ -1,7 +1,7 @@
 //! Dials external numbers for Follow Me, ring groups and agents. Each number has its own trunk failover, and is subject
 //! to the routes and limits of any outbound call.
 
-use strowger_model::call::external::ExternalLeg;
+use strowger_model::call::external_leg::ExternalLeg;
 use strowger_model::call::{CallRow, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, LegId, TenantKey};
 use strowger_model::limits;

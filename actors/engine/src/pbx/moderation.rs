@@ -6,10 +6,10 @@
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::Announcement;
+use strowger_model::ivr::announcement::Announcement;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::pbx::moderation::{LOCK, MUTE, MUTE_ALL, Moderation, REMOVE_LAST, Seat};
+use strowger_model::pbx::moderation::{LOCK, MUTE, MUTE_ALL, Moderation, ParticipantState, REMOVE_LAST};
 use strowger_model::site::RoomSpec;
 
 use crate::Engine;
@@ -20,14 +20,14 @@ impl Engine {
         self.site(&call.tenant)?.room(call.room()?)
     }
 
-    /// Adds a seat for a party that joined a moderated room.
-    pub(crate) fn take_seat(&mut self, id: CallId, leg: LegId, is_moderator: bool) -> Option<()> {
+    /// Registers a party that joined a moderated room.
+    pub(crate) fn add_room_participant(&mut self, id: CallId, leg: LegId, is_moderator: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let conference = self.state.calls.get_mut(&id)?.conference_mut()?;
         if spec.moderator_pin.is_some() && conference.moderation.is_none() {
             conference.moderation = Some(Box::new(Moderation {
                 language: spec.language,
-                seats: conference.parties.iter().map(|leg| (*leg, Seat::default())).collect(),
+                participants: conference.parties.iter().map(|leg| (*leg, ParticipantState::default())).collect(),
                 // A configuration change does not interrupt a running conference.
                 is_waiting: conference.parties.len() == 1,
                 ..Moderation::default()
@@ -36,38 +36,38 @@ impl Engine {
         let room = conference.moderation.as_mut()?;
         if room.is_waiting && (is_moderator || !spec.wait_for_moderator) {
             room.is_waiting = false;
-            room.participants_mut().for_each(|seat| seat.prompt = None);
+            room.participants_mut().for_each(|participant| participant.prompt = None);
         }
         let prompt = if room.is_waiting {
             Some(Announcement::WaitingForModerator)
         } else {
             (room.is_all_muted && !is_moderator).then_some(Announcement::Muted)
         };
-        room.seats.insert(leg, Seat { is_moderator, prompt, ..Seat::default() });
+        room.participants.insert(leg, ParticipantState { is_moderator, prompt, ..ParticipantState::default() });
         if is_moderator {
             self.moderation_event(id, "moderator_joined", leg);
         }
         Some(())
     }
 
-    /// Removes a party's seat, and handles the last moderator leaving. `end_with_moderator` applies only if `may_end`.
-    pub(crate) fn vacate_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
+    /// Removes a participant, and handles the last moderator leaving. `end_with_moderator` applies only if `may_end`.
+    pub(crate) fn remove_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
         let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
-        if !room.seats.remove(&leg)?.is_moderator || room.has_moderator() {
+        if !room.participants.remove(&leg)?.is_moderator || room.has_moderator() {
             return None;
         }
         // No remaining participant could lift a lock or a mute-all.
         (room.is_locked, room.is_waiting) = (false, spec.wait_for_moderator);
         let was_all_muted = std::mem::take(&mut room.is_all_muted);
-        for seat in room.participants_mut() {
+        for participant in room.participants_mut() {
             // Participants are never unmuted without an announcement.
-            seat.is_muted |= was_all_muted;
+            participant.is_muted |= was_all_muted;
             if may_end && spec.end_with_moderator {
-                (seat.prompt, seat.leaves_by) = (Some(Announcement::RoomEnded), Some(until));
+                (participant.prompt, participant.disconnect_deadline) = (Some(Announcement::RoomEnded), Some(until));
             } else if spec.wait_for_moderator {
-                seat.prompt = Some(Announcement::WaitingForModerator);
+                participant.prompt = Some(Announcement::WaitingForModerator);
             }
         }
         if may_end && spec.end_with_moderator {
@@ -82,13 +82,13 @@ impl Engine {
         let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
         let (prompt, action) = match digits {
             MUTE if room.is_all_muted && !room.is_moderator(leg) => {
-                room.seats.get_mut(&leg)?.prompt = Some(Announcement::AllMuted);
+                room.participants.get_mut(&leg)?.prompt = Some(Announcement::AllMuted);
                 return Some(());
             }
             MUTE => {
-                let seat = room.seats.get_mut(&leg)?;
-                seat.is_muted = !seat.is_muted;
-                if seat.is_muted { (Announcement::Muted, "muted") } else { (Announcement::Unmuted, "unmuted") }
+                let participant = room.participants.get_mut(&leg)?;
+                participant.is_muted = !participant.is_muted;
+                if participant.is_muted { (Announcement::Muted, "muted") } else { (Announcement::Unmuted, "unmuted") }
             }
             LOCK => {
                 room.is_locked = !room.is_locked;
@@ -105,8 +105,8 @@ impl Engine {
                 } else {
                     (Announcement::AllUnmuted, "all_unmuted")
                 };
-                for seat in room.participants_mut().filter(|seat| !seat.is_muted) {
-                    seat.prompt = Some(result.0);
+                for participant in room.participants_mut().filter(|participant| !participant.is_muted) {
+                    participant.prompt = Some(result.0);
                 }
                 result
             }
@@ -116,26 +116,27 @@ impl Engine {
             }
             _ => return None,
         };
-        room.seats.get_mut(&leg)?.prompt = Some(prompt);
+        room.participants.get_mut(&leg)?.prompt = Some(prompt);
         self.moderation_event(id, action, leg);
         Some(())
     }
 
     /// A leg's prompt has finished, so it rejoins the conference or is disconnected.
     pub(crate) fn room_prompt_finished(&mut self, id: CallId, leg: LegId) -> Option<()> {
-        if self.state.calls.get(&id)?.moderation()?.seats.get(&leg)?.leaves_by.is_some() {
+        if self.state.calls.get(&id)?.moderation()?.participants.get(&leg)?.disconnect_deadline.is_some() {
             self.mark_ending(id, leg, Cause::NORMAL);
         } else {
-            self.state.calls.get_mut(&id)?.moderation_mut()?.seats.get_mut(&leg)?.prompt = None;
+            self.state.calls.get_mut(&id)?.moderation_mut()?.participants.get_mut(&leg)?.prompt = None;
         }
         Some(())
     }
 
     /// Disconnects the parties whose final prompt has timed out.
-    pub(crate) fn seats_due(&mut self, id: CallId) {
+    pub(crate) fn handle_participant_deadlines(&mut self, id: CallId) {
         let room = self.state.calls.get(&id).and_then(CallRow::moderation);
-        let seats = room.into_iter().flat_map(|room| &room.seats);
-        let due = seats.filter(|(_, seat)| seat.leaves_by.is_some_and(|at| at <= self.state.meta.now));
+        let participants = room.into_iter().flat_map(|room| &room.participants);
+        let due = participants
+            .filter(|(_, participant)| participant.disconnect_deadline.is_some_and(|at| at <= self.state.meta.now));
         for leg in due.map(|(leg, _)| *leg).collect::<Vec<_>>() {
             self.mark_ending(id, leg, Cause::NORMAL);
         }
@@ -144,10 +145,14 @@ impl Engine {
     fn remove_last_participant(&mut self, id: CallId) -> Option<()> {
         let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
         let call = self.state.calls.get_mut(&id)?;
-        let seats = &call.moderation()?.seats;
-        let last = *call.conference()?.parties.iter().rfind(|leg| seats.get(*leg).is_some_and(Seat::is_participant))?;
-        let seat = call.moderation_mut()?.seats.get_mut(&last)?;
-        (seat.prompt, seat.leaves_by) = (Some(Announcement::RemovedFromRoom), Some(until));
+        let participants = &call.moderation()?.participants;
+        let last = *call
+            .conference()?
+            .parties
+            .iter()
+            .rfind(|leg| participants.get(*leg).is_some_and(ParticipantState::is_participant))?;
+        let participant = call.moderation_mut()?.participants.get_mut(&last)?;
+        (participant.prompt, participant.disconnect_deadline) = (Some(Announcement::RemovedFromRoom), Some(until));
         self.state.set_deadline(until, Deadline::Call(id));
         self.moderation_event(id, "removed", last);
         Some(())

@@ -2,7 +2,7 @@
 
 use strowger_model::call::LegRole;
 use strowger_model::ids::{AgentId, CallId, Extension, TenantId, TenantKey};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::time::TimeMs;
 use strowger_state::{State, Wake};
 
@@ -19,7 +19,7 @@ impl Engine {
     }
 
     /// Frees the extension of an ended leg, unless it has another live leg in the call.
-    pub(crate) fn vacate_leg(&mut self, id: CallId, role: &LegRole) {
+    pub(crate) fn free_leg_extension(&mut self, id: CallId, role: &LegRole) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };

@@ -3,8 +3,8 @@
 //!
 //! A transfer may go only where the transferor may dial. If the target does not answer, the transferee is returned to
 //! the transferor, on the existing leg or by a recall. If that fails too, a caller from a queue returns to that queue;
-//! any other gets voicemail or an announcement. A caller is also requeued when the agent's phone is lost, and may be
-//! after too long on hold (`hold`).
+//! any other gets voicemail or an announcement. A caller is also requeued when the agent's phone is lost, and can be
+//! requeued on a hold timeout (`hold`).
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, SkippedAgent};
@@ -176,7 +176,7 @@ impl Engine {
         (call.answered_at, call.talk_ended_at) = (None, None);
         (call.held_since, call.held_ms, call.alone_ms) = (None, 0, 0);
         let counted = self.count_talk_time(&before, talk_ms);
-        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.counted.extend(counted);
         }
     }

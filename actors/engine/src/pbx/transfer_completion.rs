@@ -1,5 +1,5 @@
 //! Transfer execution: routes the transferee to the target, a queue or a parking slot, and recalls it if there is no
-//! answer. A caller is requeued when the agent's phone is lost, and may be after too long on hold (`hold`).
+//! answer. A caller is requeued when the agent's phone is lost, and can be requeued on a hold timeout (`hold`).
 //!
 //! [`transfer`](crate::pbx::transfer) maintains the transfer state in the call row.
 

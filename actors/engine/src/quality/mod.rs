@@ -1,4 +1,4 @@
-//! Quality review rules.
+//! Quality review state transitions.
 
 mod actions;
 mod intake;

@@ -7,7 +7,7 @@
 use strowger_model::call::CallRow;
 use strowger_model::command::{RecordingChange, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
@@ -36,7 +36,7 @@ impl Engine {
                 self.begin_recording(id);
             }
         }
-        if is_changed && let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if is_changed && let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.recording.is_barred = is_barred;
         }
         let call = self.state.calls.get(&id).filter(|call| call.is_recordable() && call.recording.running().is_some());
@@ -58,7 +58,7 @@ impl Engine {
 
     /// Adds a queue to the recording. Queues determine who may access it, even while the call is in progress.
     fn add_recorded_queue(&mut self, id: CallId, queue: QueueName) {
-        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.recording.queues.insert(queue);
             self.save_recording(id, None);
         }
@@ -81,7 +81,7 @@ impl Engine {
             return;
         };
         let since = self.state.meta.now;
-        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+        if let Some(call) = self.state.calls.get_mut_untracked(&id) {
             call.recording.notice = Some(RecordingNotice { audio, since });
         }
     }
@@ -89,7 +89,7 @@ impl Engine {
     fn begin_recording(&mut self, id: CallId) {
         let (recording, now) = (RecordingId(self.mint_id()), self.state.meta.now);
         let queue = self.state.calls.get(&id).and_then(|call| self.recorded_queue(call)).cloned();
-        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+        let Some(call) = self.state.calls.get_mut_untracked(&id) else {
             return;
         };
         call.recording.id = Some(recording);
@@ -177,7 +177,7 @@ impl Engine {
     fn show_review(&mut self, row: &RecordingRow) {
         for agent in &row.agents {
             let agent = (row.tenant.clone(), agent.clone());
-            let Some(agent) = self.state.agents.get_mut_quietly(&agent) else {
+            let Some(agent) = self.state.agents.get_mut_untracked(&agent) else {
                 continue;
             };
             let reviewed = &mut agent.desktop.reviewed;

@@ -36,7 +36,7 @@ impl Engine {
             .connected_legs()
             .filter_map(|leg| Some((leg.id, previous.get(&leg.id).copied().or(now.filter(|_| !leg.held))?)))
             .collect();
-        self.state.calls.get_mut_quietly(&id)?.recording.room.as_mut()?.notified = notified;
+        self.state.calls.get_mut_untracked(&id)?.recording.room.as_mut()?.notified = notified;
         Some(())
     }
 }

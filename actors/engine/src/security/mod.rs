@@ -3,7 +3,7 @@
 mod access;
 mod bans;
 mod call_limits;
-mod forged_calls;
 mod guests;
 mod spending;
+mod spoofed_calls;
 mod users;

@@ -218,7 +218,7 @@ impl Engine {
             return;
         };
         for key in bill.payer_keys() {
-            self.spending_row(&key).uncount_call(bill.started_at);
+            self.spending_row(&key).decrement_calls(bill.started_at);
         }
         self.close_bill(leg, self.state.meta.now);
     }

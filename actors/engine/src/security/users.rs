@@ -22,7 +22,7 @@ const FIRST_AGENT_NUMBER: usize = 100;
 
 impl Engine {
     /// A team lead's team whose name was reused after the grant.
-    pub fn lapsed_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
+    pub fn stale_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
         let ownership_history = self.ownership_history(&user.access.tenant);
         user.access
             .teams
@@ -46,7 +46,7 @@ impl Engine {
             last_login_at: None,
             is_disabled: false,
             inviter: self.scoped_inviter(id),
-            regrant_id: None,
+            access_change_id: None,
         };
         if let Err(rejection) = self.check_user(&user) {
             return Reply::Refused(rejection);
@@ -61,7 +61,7 @@ impl Engine {
     fn occupy_extension(&mut self, user: &UserRow) {
         let tenant = &user.access.tenant;
         if let Some(extension) = &user.access.extension
-            && self.ownership_history(tenant).succession(extension, user.grant_id()).is_some()
+            && self.ownership_history(tenant).first_visible_id(extension, user.grant_id()).is_some()
         {
             self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
             self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
@@ -126,7 +126,7 @@ impl Engine {
         }
         let changed = match change {
             UserChange::Login { hash, source, totp_step, enrol } => {
-                return match self.consume_proof(&mut user, totp_step, enrol) {
+                return match self.consume_one_time_credential(&mut user, totp_step, enrol) {
                     Ok(()) => self.start_session(rows, user, hash, source),
                     Err(rejection) => Reply::Refused(rejection),
                 };
@@ -198,8 +198,8 @@ impl Engine {
         if let Err(rejection) = self.check_user(&user) {
             return Reply::Refused(rejection);
         }
-        if user.access != old.access || self.lapsed_queue(old).is_some() || self.lapsed_team(old).is_some() {
-            self.regrant_access(old, &mut user);
+        if user.access != old.access || self.stale_queue(old).is_some() || self.stale_team(old).is_some() {
+            self.revoke_previous_access(old, &mut user);
         }
         user.revision = self.mint_id();
         self.state.users.insert(user);
@@ -209,14 +209,14 @@ impl Engine {
 
     /// Revokes what the previous role and scope granted. Streams, monitoring, playback links, softphones and commands
     /// in flight all end with their session.
-    fn regrant_access(&mut self, old: &UserRow, user: &mut UserRow) {
+    fn revoke_previous_access(&mut self, old: &UserRow, user: &mut UserRow) {
         self.log_out_user(old);
         let tenant = &old.access.tenant;
         if let Some(extension) = &old.access.extension {
             self.vacate_extension(tenant, extension.clone());
         }
         let id = self.mint_id();
-        user.regrant_id = Some(id);
+        user.access_change_id = Some(id);
         self.occupy_extension(user);
         // The supervisor or client administrator who issued the link may still have it.
         if old.access.agent.is_some() || old.access.client.is_some() && old.access.client != user.access.client {
@@ -235,7 +235,7 @@ impl Engine {
     }
 
     /// Consumes the TOTP code or invitation of a login, so that no node accepts it again.
-    fn consume_proof(
+    fn consume_one_time_credential(
         &mut self,
         user: &mut UserRow,
         totp_step: Option<u64>,

@@ -7,7 +7,7 @@ use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
 use strowger_model::ids::AgentId;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::Script;
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::{StatsEvent, Subject};
 
 use crate::Engine;

@@ -12,11 +12,11 @@ use strowger_model::ids::{AgentId, CallId, QueueName, TenantId, TenantKey, mint}
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::transfer::HandlingPeriod;
-use strowger_model::statistics::counted::{CountedEvent, CountedOutcome};
+use strowger_model::statistics::counted_event::{CountedEvent, CountedOutcome};
 use strowger_model::statistics::counters::{StatsCounters, StatsEvent, StatsRow, Subject, interval_start};
 use strowger_model::statistics::per_client::QueueOwners;
 use strowger_model::time::TimeMs;
-use strowger_state::statistics::count::{spans, staffed_time_event};
+use strowger_state::statistics::intervals::{spans, staffed_time_event};
 
 use crate::Engine;
 
@@ -220,7 +220,7 @@ impl Engine {
             return;
         };
         for key in self.state.agents.keys_if(|_, agent| agent.reported_state == AgentState::WrapUp) {
-            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+            if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
                 let from = agent.counted_to;
                 agent.exclude_interval(stopped_at, now);
                 self.count_span(&key, from, stopped_at);
@@ -334,7 +334,7 @@ impl Engine {
         event: StatsEvent,
     ) {
         let at = self.state.meta.now;
-        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+        let Some(call) = self.state.calls.get_mut_untracked(&id) else {
             return;
         };
         if call.counted.len() < limits::STATS_EVENTS_PER_CALL {

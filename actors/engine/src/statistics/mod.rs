@@ -2,5 +2,5 @@
 
 mod attribution;
 mod count;
-mod counted;
+mod repeat_callers;
 mod statements;

@@ -8,7 +8,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::security::access::AuditRow;
 use strowger_model::site::{Script, Site};
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::targets::Goal;
 use strowger_model::targets::canary::{CanaryChoice, CanaryMark, CanaryRollback, CanaryRow, CanarySpec, Cohort};
 use strowger_model::targets::metric::{Metric, Sample};

@@ -13,7 +13,7 @@ use strowger_model::ids::{CallId, Extension, MailboxName, QueueName, RecordingId
 use strowger_model::ivr::flow::IvrSession;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::operations::removed::Removal;
+use strowger_model::operations::removed_objects::Removal;
 use strowger_model::security::ownership::NameKind;
 use strowger_model::site::{MailboxOwner, Script, Site};
 use strowger_model::time::TimeMs;
@@ -324,7 +324,7 @@ impl Engine {
                 }
             }
             VoicemailChange::Mailed(from) => {
-                let row = self.state.messages.get_mut_quietly(key);
+                let row = self.state.messages.get_mut_untracked(key);
                 if let Some(row) = row.filter(|row| row.mailbox == from) {
                     row.is_mail_due = false;
                 }
@@ -371,7 +371,8 @@ impl Engine {
         let is_restorable = |row: &VoicemailRow| {
             let existed = row.removal.is_some_and(|removal| {
                 let resumes = |kind| {
-                    ownership_history.resumes(kind, row.mailbox.as_str(), removal.version - 1, |period| period.custody)
+                    ownership_history
+                        .resumes(kind, row.mailbox.as_str(), removal.version - 1, |period| period.generation)
                 };
                 version < removal.version && resumes(NameKind::Extension) && resumes(NameKind::Queue)
             });

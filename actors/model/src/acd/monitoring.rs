@@ -8,7 +8,7 @@ use strowger_types::named_enum;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::{CallRow, ConfirmationTone, LegRole, LegRow, ObservedLegState};
 use crate::ids::{Extension, LegId, QueueName, TokenId};
-use crate::ivr::speech::Announcement;
+use crate::ivr::announcement::Announcement;
 use crate::time::TimeMs;
 
 named_enum! {

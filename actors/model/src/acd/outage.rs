@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BlobId, QueueName, TenantId};
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::site::Callback;
 use crate::time::TimeMs;
 
@@ -39,7 +39,7 @@ pub struct OutageRow {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OutageHeard")]
-pub struct OutageEncounter {
+pub struct OutageMatch {
     pub id: String,
     /// The queue that the caller was heading for, once that is known.
     pub queue: Option<QueueName>,

@@ -132,9 +132,9 @@ impl fmt::Display for DialHold {
 
 impl Refunds {
     /// A refund for a call that may have rung the callee, unless the item has had too many.
-    pub fn rung_refund(self, reason: String) -> Option<Refund> {
+    pub fn refund_after_ringing(self, reason: String) -> Option<Refund> {
         let rung = self.rung + 1;
-        (rung <= limits::RUNG_REFUNDS).then_some(Refund {
+        (rung <= limits::REFUNDS_AFTER_RINGING_MAX).then_some(Refund {
             refunds: Self { rung, ..self },
             delay_ms: None,
             reason,
@@ -146,12 +146,12 @@ impl Refunds {
 impl AutoDial {
     pub fn refund_for(&self, disposition: Disposition) -> Option<Refund> {
         if disposition == Disposition::NodeLost && !self.progress.is_answered {
-            let refund = self.refunds.rung_refund("the call was lost with its node".to_owned())?;
+            let refund = self.refunds.refund_after_ringing("the call was lost with its node".to_owned())?;
             return Some(Refund { delay_ms: Some(limits::LOST_REDIAL_MS), ..refund });
         }
         let refund = self.refund.clone()?;
         if self.may_have_rung && !refund.has_rung {
-            return refund.refunds.rung_refund(refund.reason);
+            return refund.refunds.refund_after_ringing(refund.reason);
         }
         Some(refund)
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::acd::outage::OutageEncounter;
+use crate::acd::outage::OutageMatch;
 use crate::acd::survey::Survey;
 use crate::acd::wait_reason::WaitReason;
 use crate::call::data::Variables;
@@ -17,13 +17,13 @@ use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary};
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::ivr::flow::IvrSession;
-use crate::outbound::recipient::is_machine;
+use crate::outbound::personalisation::is_machine;
 use crate::outbound::task::CallTask;
 use crate::pbx::transfer::{HandlingPeriod, Transfer};
 use crate::ports::{RowsRead, Table};
 use crate::site::Script;
 use crate::statistics::campaign_call::CampaignCall;
-use crate::statistics::counted::{CountedEvent, CountedOutcome};
+use crate::statistics::counted_event::{CountedEvent, CountedOutcome};
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -141,7 +141,7 @@ pub struct CdrRow {
     pub hangup_prompt: Option<HangupPrompt>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub outage: Option<OutageEncounter>,
+    pub outage: Option<OutageMatch>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
     /// The inbound trunk.
@@ -189,9 +189,9 @@ impl CdrRow {
         let talk_ms = transferred().map(|period| period.talk_ms).sum::<u64>() + last.talk_ms;
         let mut queued = transferred().rev().filter(|period| period.queue.is_some());
         let earlier = queued.next().or_else(|| transferred().next());
-        let is_rescue = call.queue_entry.as_ref().is_some_and(|entry| entry.is_rescue);
+        let is_failover_requeue = call.queue_entry.as_ref().is_some_and(|entry| entry.is_failover_requeue);
         let period = match earlier {
-            Some(period) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => period.clone(),
+            Some(period) if last.queue.is_none() || is_failover_requeue && last.answered_at.is_none() => period.clone(),
             _ => last,
         };
         // A callback's customer becomes the caller on answering.

@@ -105,10 +105,10 @@ pub struct LiveQuality {
     /// The far end reports that it receives no RTP.
     #[serde(rename = "hears_nothing", default, skip_serializing_if = "crate::encoding::is_default")]
     pub receives_nothing: bool,
-    /// Our latest report on the far end's audio.
+    /// The latest RTCP reception report sent to the far end.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rtcp_sent: Option<RtcpReport>,
-    /// The far end's latest report on ours.
+    /// The latest RTCP reception report received from the far end.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rtcp_received: Option<RtcpReport>,
 }

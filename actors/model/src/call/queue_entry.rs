@@ -63,8 +63,8 @@ pub struct QueueEntry {
     #[serde(rename = "put_back", default, skip_serializing_if = "crate::encoding::is_default")]
     pub guest_penalty: i64,
     /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub is_rescue: bool,
+    #[serde(rename = "is_rescue", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_failover_requeue: bool,
     /// Until then no agent is offered the call, so that a routing application can select a destination.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub route_until: Option<TimeMs>,

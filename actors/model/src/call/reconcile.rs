@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::call::{CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use crate::ids::{BlobId, LegId, RecordingId};
+use crate::ivr::announcement::{Announcement, Language};
 use crate::ivr::feature_code_result::FeatureCodeReport;
-use crate::ivr::speech::{Announcement, Language};
-use crate::ivr::text::SpokenText;
+use crate::ivr::tts_template::SpokenText;
 use crate::pbx::transfer::TransferReport;
 use crate::recording::RecordedLegs;
 use crate::voicemail::mailbox::MailboxAudio;

@@ -19,7 +19,7 @@ pub struct Placement<'a> {
     pub addresses: &'a BTreeMap<IpAddr, AddressRow>,
     pub preferred_zones: Option<&'a BTreeMap<IpAddr, String>>,
     /// From feature level 3, a node that can hold a whole address group is preferred.
-    pub weighs_groups: bool,
+    pub prefers_whole_groups: bool,
     pub now: TimeMs,
 }
 
@@ -46,8 +46,8 @@ impl<'a> Placement<'a> {
         let mut eligible: Vec<&NodeRow> = self.nodes.values().filter(is_eligible).collect();
         if row.membership.is_some() || eligible.iter().any(|node| self.is_off_link(row, node)) {
             // A draining node that reaches every network beats one that does not.
-            let min_handicap = eligible.iter().map(|node| self.handicap(row, node)).min();
-            eligible.retain(|node| Some(self.handicap(row, node)) == min_handicap);
+            let min_penalty = eligible.iter().map(|node| self.placement_penalty(row, node)).min();
+            eligible.retain(|node| Some(self.placement_penalty(row, node)) == min_penalty);
         }
         // With every node draining, those that are up still serve.
         if eligible.iter().any(|node| !node.is_leaving()) {
@@ -56,7 +56,12 @@ impl<'a> Placement<'a> {
         let start = usize::try_from(row.position).unwrap_or(0).checked_rem(eligible.len())?;
         eligible.rotate_left(start);
         let best = eligible.into_iter().min_by_key(|node| {
-            (self.handicap(row, node), self.suspect_since(node), !self.is_preferred(row, node.id), self.load(node.id))
+            (
+                self.placement_penalty(row, node),
+                self.suspect_since(node),
+                !self.is_preferred(row, node.id),
+                self.load(node.id),
+            )
         });
         best.map(|node| node.id)
     }
@@ -133,13 +138,13 @@ impl<'a> Placement<'a> {
     fn can_replace_holder(self, row: &AddressRow, node: &NodeRow) -> bool {
         let holder = row.holder.and_then(|holder| self.nodes.get(&holder));
         !row.barred.contains_key(&node.id)
-            && holder.is_some_and(|holder| self.handicap(row, node) <= self.handicap(row, holder))
+            && holder.is_some_and(|holder| self.placement_penalty(row, node) <= self.placement_penalty(row, holder))
     }
 
     /// Whether the node lacks the address's subnet, and how many followers it cannot serve.
-    fn handicap(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
+    fn placement_penalty(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
         let is_barred = |follower: &&AddressRow| {
-            self.weighs_groups
+            self.prefers_whole_groups
                 && (follower.barred.contains_key(&node.id)
                     || (follower.membership.is_some() && self.is_off_link(follower, node)))
         };

@@ -7,7 +7,7 @@ use crate::call::control::{DialOptions, DtmfSequence};
 use crate::call::data::Variables;
 use crate::crm::OfferResult;
 use crate::ids::{AgentId, CallId, Extension, HoursName, LegId, MailboxName, NodeId, RecordingId, TrunkName};
-use crate::ivr::text::SpokenText;
+use crate::ivr::tts_template::SpokenText;
 use crate::number::E164;
 use crate::pbx::follow_me::FollowMeChange;
 use crate::pbx::forwarding::ForwardRequest;

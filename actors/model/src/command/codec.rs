@@ -11,7 +11,7 @@ use crate::time::TimeMs;
 /// The most frequent command and its reply, which are encoded without field names. A separate type avoids compiling the
 /// positional serializer for all other variants.
 #[derive(Serialize)]
-enum Frequent<'a> {
+enum CompactMessage<'a> {
     Register(&'a Register),
     Registered { now: TimeMs, bindings: &'a [Binding] },
 }
@@ -21,7 +21,7 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
         Command::Register(register)
             if register.contacts.iter().all(|request| request.token.is_none() && request.user_agent.is_none()) =>
         {
-            encode_positional(&Frequent::Register(register))
+            encode_positional(&CompactMessage::Register(register))
         }
         _ => encode_row(command),
     }
@@ -70,7 +70,7 @@ pub fn encode_reply(reply: &Reply) -> Vec<u8> {
         &Reply::Registered { now, ref bindings }
             if bindings.iter().all(|binding| binding.token.is_none() && binding.user_agent.is_none()) =>
         {
-            encode_positional(&Frequent::Registered { now, bindings })
+            encode_positional(&CompactMessage::Registered { now, bindings })
         }
         _ => encode_row(reply),
     }

@@ -10,9 +10,9 @@ use crate::call::join::OtherLeg;
 use crate::call::quality::LegQuality;
 use crate::call::{Cause, Codec};
 use crate::ids::{LegId, RecordingId};
+use crate::ivr::announcement::DtmfDigit;
 use crate::ivr::flow::MenuAnswer;
 use crate::ivr::flow::bot::{BotReport, BotStatus};
-use crate::ivr::speech::DtmfDigit;
 use crate::srtp::MediaKind;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -154,7 +154,7 @@ pub enum ConversationAction {
     Leave,
     /// The customer answers the survey, with 1 to 5.
     Rate(u8),
-    /// Resends a failed or unknown message, or queues a set-aside one for an agent.
+    /// Resends a failed or unknown message, or queues a quarantined one for an agent.
     Retry(u32),
     /// Resends a failed or unknown e-mail to a corrected address.
     Readdress {

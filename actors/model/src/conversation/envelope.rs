@@ -20,7 +20,8 @@ pub struct MailEnvelope {
     /// reply.
     pub is_automatic: bool,
     /// Part of a side thread: the customer is neither the sender nor a recipient.
-    pub is_side: bool,
+    #[serde(rename = "is_side")]
+    pub is_side_thread: bool,
     /// The message being answered or forwarded.
     pub parent: Option<MessageId>,
     /// The parent is forwarded, with its attachments.

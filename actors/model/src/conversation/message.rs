@@ -237,7 +237,7 @@ pub struct Message {
     pub sender: MessageSender,
     pub content: MessageContent,
     pub status: MessageStatus,
-    /// Why it was set aside, or why the last attempt failed.
+    /// Why it was quarantined, or why the last attempt failed.
     pub error: Option<String>,
     /// How often it was claimed, not counting provider faults.
     pub attempts: u32,
@@ -269,7 +269,7 @@ impl Message {
         }
     }
 
-    /// True for a set-aside, failed or unknown message until it is retried or dismissed.
+    /// True for a quarantined (`set_aside`), failed or unknown message until it is retried or dismissed.
     pub fn is_problem(&self) -> bool {
         !self.dismissed
             && matches!(self.status, MessageStatus::SetAside | MessageStatus::Failed | MessageStatus::Unknown)

@@ -14,8 +14,9 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationOwner {
     pub agent: AgentId,
-    /// Identifies the current owner of the agent ID, so that a later owner inherits nothing.
-    pub custody: u64,
+    /// The agent ID's ownership generation, so that a later owner of the ID inherits nothing.
+    #[serde(rename = "custody")]
+    pub generation: u64,
 }
 
 named_enum! {

@@ -90,7 +90,7 @@ pub fn reply_recipients(
     if parent.is_none() {
         // Use the latest inbound message, plus any recipients that agents have added since.
         let mut undelivered = Vec::new();
-        for message in recent(rows, row).filter(|message| !message.content.envelope.is_side) {
+        for message in recent(rows, row).filter(|message| !message.content.envelope.is_side_thread) {
             others.extend(external_addresses(site, row, &message));
             let is_latest_inbound = message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
             undelivered.extend(message.undelivered.into_iter().filter(|_| message.due.is_none()));
@@ -103,7 +103,7 @@ pub fn reply_recipients(
     // `claimed` is a contact form's address, or the customer's address before a correction.
     others.retain(|address| !is_same_address(address, &row.party.claimed));
     let mut envelope = MailEnvelope {
-        to: match parent.is_some_and(|message| message.content.envelope.is_side) {
+        to: match parent.is_some_and(|message| message.content.envelope.is_side_thread) {
             true => others.iter().take(1).cloned().collect(),
             false => vec![row.party.address.clone()],
         },
@@ -120,7 +120,7 @@ pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEn
     let mut latest_outbound = None;
     for message in recent(rows, row) {
         let envelope = envelope_of(row, &message);
-        let is_known = other.map_or(!envelope.is_side, |other| envelope.involves(other));
+        let is_known = other.map_or(!envelope.is_side_thread, |other| envelope.involves(other));
         if !is_known || envelope.is_automatic {
             continue;
         }

@@ -72,7 +72,7 @@ pub fn messages(rows: &(impl RowsRead + ?Sized), id: InteractionId, after: u32, 
     ids.map_while(|id| message(rows, id)).collect()
 }
 
-/// Set-aside, failed and unknown messages, newest conversation first.
+/// Quarantined, failed and unknown messages, newest conversation first.
 pub fn problems(rows: &(impl RowsRead + ?Sized), after: Option<MessageId>, limit: usize) -> Vec<MessageId> {
     let page =
         rows.scan(Table::ConversationIndex, keys::PROBLEMS, after.map(keys::problem_index_key).as_deref(), limit);

@@ -231,7 +231,7 @@ pub struct AccountRow {
     pub outbox: u64,
     /// When the first outbox message is due.
     pub next_due: Option<TimeMs>,
-    /// The number of undismissed set-aside, failed and unknown messages.
+    /// The number of undismissed quarantined, failed and unknown messages.
     pub problems: u64,
     pub attachment_bytes: u64,
 }

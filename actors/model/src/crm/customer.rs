@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::confirm::FieldConfirmations;
-use super::external::FetchOrigin;
+use super::external_crm::FetchOrigin;
 use super::field::FieldSpec;
+use super::field_confirmation::FieldConfirmations;
 use super::history::WrittenBy;
 use super::segmentation::{DerivedProfile, LastOffer};
 use crate::crm::keys;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::DataSubject;
-use super::sharing::SharedAddresses;
+use super::shared_address::SharedAddresses;
 use crate::ids::{ClientName, CustomerId, ErasureId, RecordingId, TenantId};
 use crate::number::E164;
 use crate::ports::Table;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::sharing::SharedAddresses;
+use super::shared_address::SharedAddresses;
 use super::{Customer, DataSubject, Profile};
 use crate::call::Caller;
 use crate::conversation::read::emails;

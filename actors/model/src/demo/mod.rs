@@ -3,7 +3,7 @@
 //! Its calls take their ids from log index 0, which no entry has. They therefore sort before all real CDRs, as
 //! searches by time require, and their id marks them as synthetic.
 
-mod business;
+mod call_details;
 
 use std::num::NonZeroU16;
 

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::announcement::Language;
 use super::numerals::{Numerals, number, quantity};
-use super::speech::Language;
 use crate::call::ConfirmationTone;
 
 /// The most digits of a number that are announced.

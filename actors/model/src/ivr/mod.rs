@@ -1,13 +1,13 @@
 //! IVR: menus and flows, prompts, text-to-speech and DTMF input.
 
 // It depends on call types, which are not available to API clients.
+pub mod announcement;
 pub mod feature_code_result;
 pub mod flow;
 pub mod keypad;
 pub mod number_rules;
 pub mod numerals;
 pub mod prompt_set;
-pub mod speech;
+pub mod spoken_value;
 mod stages;
-pub mod text;
-pub mod value;
+pub mod tts_template;

@@ -2,8 +2,8 @@
 
 use std::sync::LazyLock;
 
+use super::announcement::{Language, PromptToken};
 use super::number_rules::{JOINER, NUMBER, NumberRules};
-use super::speech::{Language, PromptToken};
 
 /// The largest speakable number; larger ones are clamped to it.
 pub const NUMBER_MAX: u64 = 999_999_999_999;

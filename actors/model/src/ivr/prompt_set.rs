@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::number_rules::{JOINER, NumberRules};
-use super::value::{ValueKind, spell_out};
+use super::spoken_value::{ValueKind, spell_out};
 use crate::ids::BlobId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

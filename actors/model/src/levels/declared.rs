@@ -363,11 +363,11 @@ variants! {
     crate::crm::history::WrittenBy as WrittenBy { 1: System=Exchange Token Import Crm; 3: Action; }
     crate::crm::interaction::Channel as Channel { 1: Call Voicemail=Message Callback Campaign; 2: Digital; 3: Visit; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
-    crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
+    crate::crm::undo_journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
     crate::crm::erasure::ManualAction as ManualAction {
         3: SiteFile SharedAddress OtherClients ThirdParty CrmSync ExternalCrm ArchiveBacklog;
     }
-    crate::crm::journal::UndoSkipReason as SpareReason {
+    crate::crm::undo_journal::UndoSkipReason as SpareReason {
         3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;
     }
     crate::crm::segmentation::OfferResult as OfferResult { 1: Accepted=Taken Declined; }
@@ -396,7 +396,7 @@ variants! {
         2: Connecting Active Completed Handover Failed;
     }
     crate::ivr::flow::record::RecordPhase as Take { 1: Prompting=Asked Recording=Speaks Saving=Saves ReviewMenu=Chooses Playback=Hears; }
-    crate::ivr::speech::Announcement as Announcement {
+    crate::ivr::announcement::Announcement as Announcement {
         1: Waiting CallbackConfirmed=CallbackKept CallerLeft Closed PinPrompt=PinAsked PinWrong PinRefused ConferenceFull=RoomFull AudioMissing=SoundMissing
            CallbackSkipped=NotCalled;
         2: NoAgent OptOutOffer OptedOut;
@@ -404,12 +404,12 @@ variants! {
            DirectoryNoMatch DirectoryNoMore EchoIntro ModeratorPinPrompt=ModeratorPinAsked WaitingForModerator=RoomWaiting RoomLocked
            RoomUnlocked Muted Unmuted AllMuted AllUnmuted RemovedFromRoom RoomEnded;
     }
-    crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
-    crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
-    crate::ivr::text::SpokenPart as SpokenPart { 1: Audio=Sound Value; 3: Announcement Name; }
-    crate::ivr::text::TextPart as TextPart { 1: Fixed Value; }
-    crate::ivr::value::Currency as Currency { 1: Usd Eur Cny; }
-    crate::ivr::value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
+    crate::ivr::announcement::CallFailure as CallFailure { 3: Busy Unavailable Other; }
+    crate::ivr::announcement::Language as Language { 1: En Zh; 2: Pack; }
+    crate::ivr::tts_template::SpokenPart as SpokenPart { 1: Audio=Sound Value; 3: Announcement Name; }
+    crate::ivr::tts_template::TextPart as TextPart { 1: Fixed Value; }
+    crate::ivr::spoken_value::Currency as Currency { 1: Usd Eur Cny; }
+    crate::ivr::spoken_value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
     crate::operations::node_alarm::Severity as Severity { 1: Warning Critical; }
     crate::operations::dead_letter::DeadLetterChange as DeadLetterChange {
         2: Rejected Resend Remove;
@@ -423,8 +423,8 @@ variants! {
     crate::operations::job::JobState as JobState {
         3: Pending Retrying Running Failed Unknown Discarded;
     }
-    crate::operations::progress::ClusterJob as Duty { 1: Report Webhook; }
-    crate::operations::removed::RemovedContent as RemovedContent {
+    crate::operations::job_cursor::ClusterJob as Duty { 1: Report Webhook; }
+    crate::operations::removed_objects::RemovedContent as RemovedContent {
         2: Forwarding Usage Phone Token User Progress Hours;
         3: VoicemailPin;
     }

@@ -62,8 +62,9 @@ pub const NO_PROGRESS_MS: u64 = 14_000;
 /// The delay before a refunded item is redialled, by the number of earlier refunds.
 pub const REFUND_BACKOFF: Backoff = Backoff::from_secs(1, 30);
 
-/// Refunds of an item that fails alone, without other calls to compare it with. Then it spends an attempt.
-pub const LONE_REFUNDS: u32 = 20;
+/// Maximum refunds for an item that fails in isolation, with no other calls to compare against. Further failures
+/// consume an attempt.
+pub const ISOLATED_FAILURE_REFUNDS_MAX: u32 = 20;
 
 /// Further failures that cost an item an attempt once the trunk has accepted other calls.
 pub const STRIKES: u32 = 2;
@@ -71,8 +72,8 @@ pub const STRIKES: u32 = 2;
 /// Replaces [`STRIKES`] if the breaker has opened since the item first failed: the carrier may be flapping.
 pub const STRIKES_AFTER_OUTAGE: u32 = 6;
 
-/// An item's refunds of calls that may have rung the callee. Further ones spend attempts.
-pub const RUNG_REFUNDS: u32 = 3;
+/// Maximum refunds per item for calls that may have rung the callee. Further calls consume attempts.
+pub const REFUNDS_AFTER_RINGING_MAX: u32 = 3;
 
 /// A callback or fax that was lost with its node is redialled after this time, ms.
 pub const LOST_REDIAL_MS: u64 = 15_000;

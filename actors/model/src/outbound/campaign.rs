@@ -133,7 +133,7 @@ impl CampaignRow {
     }
 
     /// Reverts [`Self::count_call`] when the customer was not dialled after all.
-    pub fn uncount_call(&mut self, day: u32) {
+    pub fn decrement_calls(&mut self, day: u32) {
         if self.day == day {
             self.calls = self.calls.saturating_sub(1);
         }

@@ -7,7 +7,7 @@ use strowger_types::named_enum;
 use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::{Cause, DesiredLegState, Disposition, LegRole};
 use crate::outbound::compliance::PredictiveCallStatus;
-use crate::outbound::recipient::is_machine;
+use crate::outbound::personalisation::is_machine;
 use crate::outbound::task::{Attempt, Task};
 use crate::ports::RowsRead;
 

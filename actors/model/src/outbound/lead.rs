@@ -12,7 +12,7 @@ use crate::number::E164;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::lead_id::full_name_hash;
 use crate::outbound::membership::Membership;
-use crate::outbound::recipient::{EMAIL, stable_hash};
+use crate::outbound::personalisation::{EMAIL, stable_hash};
 use crate::outbound::task::{Task, TaskState, keys, read_task};
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::outbound::lead::Lead;
-use crate::outbound::recipient::stable_hash;
+use crate::outbound::personalisation::stable_hash;
 use crate::outbound::task::Task;
 
 /// What the IDs and names of two leads imply.

@@ -12,7 +12,7 @@ pub mod lead_id;
 pub mod list;
 pub mod membership;
 pub mod pacing;
-pub mod recipient;
+pub mod personalisation;
 mod redial;
 pub mod response;
 pub mod stages;

@@ -86,7 +86,7 @@ impl Model {
     }
 
     /// The probability that `load` occupies an agent in `ahead` ms.
-    fn occupies(&self, load: PacingLoad, ahead: u64) -> f64 {
+    fn busy_probability(&self, load: PacingLoad, ahead: u64) -> f64 {
         match load {
             PacingLoad::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
             PacingLoad::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
@@ -155,10 +155,10 @@ pub fn calls_to_add(
             weight: f64::from(count) / answers,
             mean: 0.0,
             variance: 0.0,
-            earlier: model.occupies(PacingLoad::Ringing { age_ms: 0 }, ahead),
+            earlier: model.busy_probability(PacingLoad::Ringing { age_ms: 0 }, ahead),
         };
         for load in loads {
-            forecast.add(model.occupies(*load, ahead));
+            forecast.add(model.busy_probability(*load, ahead));
         }
         forecast
     });

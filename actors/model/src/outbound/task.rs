@@ -19,7 +19,7 @@ use crate::number::E164;
 use crate::outbound::compliance::PredictiveCallStatus;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::lead::Lead;
-use crate::outbound::recipient::TaskData;
+use crate::outbound::personalisation::TaskData;
 use crate::outbound::response::TaskResponse;
 use crate::ports::{Rows, RowsRead, Table};
 use crate::site::Site;

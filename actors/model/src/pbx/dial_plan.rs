@@ -9,7 +9,7 @@
 
 use crate::call::{Caller, Cause};
 use crate::ids::{BlobId, Extension, GroupName, HoursName, QueueName, TrunkName};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::pbx::forwarding::ForwardWhen;
 use crate::site::{AfterHoursAction, NumberSpec, RouteSpec, Script, Site, Target};
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::CallRow;
 use crate::ids::LegId;
-use crate::ivr::speech::{Announcement, Language};
+use crate::ivr::announcement::{Announcement, Language};
 use crate::time::TimeMs;
 
 pub const MUTE: &str = "*1";
@@ -18,7 +18,8 @@ pub const MUTE_ALL: &str = "*5";
 pub struct Moderation {
     pub language: Language,
     /// All participants, including moderators.
-    pub seats: BTreeMap<LegId, Seat>,
+    #[serde(rename = "seats")]
+    pub participants: BTreeMap<LegId, ParticipantState>,
     /// Participants hear music until a moderator arrives.
     pub is_waiting: bool,
     /// Only moderators may enter.
@@ -28,7 +29,8 @@ pub struct Moderation {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seat {
+#[serde(rename = "Seat")]
+pub struct ParticipantState {
     /// Entered the moderator PIN.
     pub is_moderator: bool,
     /// Self-muted.
@@ -36,43 +38,46 @@ pub struct Seat {
     /// A prompt that plays instead of the conference audio.
     pub prompt: Option<Announcement>,
     /// If set, the leg is disconnected after the prompt, or at this time at the latest.
-    pub leaves_by: Option<TimeMs>,
+    #[serde(rename = "leaves_by")]
+    pub disconnect_deadline: Option<TimeMs>,
 }
 
 impl Moderation {
     pub fn has_moderator(&self) -> bool {
-        self.seats.values().any(|seat| seat.is_moderator)
+        self.participants.values().any(|participant| participant.is_moderator)
     }
 
     pub fn is_moderator(&self, leg: LegId) -> bool {
-        self.seats.get(&leg).is_some_and(|seat| seat.is_moderator)
+        self.participants.get(&leg).is_some_and(|participant| participant.is_moderator)
     }
 
     /// True if the others hear this leg.
     pub(crate) fn is_audible(&self, leg: LegId) -> bool {
-        self.seats
-            .get(&leg)
-            .is_some_and(|seat| !seat.is_muted && seat.leaves_by.is_none() && (seat.is_moderator || !self.is_all_muted))
+        self.participants.get(&leg).is_some_and(|participant| {
+            !participant.is_muted
+                && participant.disconnect_deadline.is_none()
+                && (participant.is_moderator || !self.is_all_muted)
+        })
     }
 
     /// The keypad controls of a leg.
     pub fn controls(&self, leg: LegId) -> &'static [&'static str] {
-        match self.seats.get(&leg) {
-            Some(seat) if seat.is_moderator => &[MUTE, LOCK, REMOVE_LAST, MUTE_ALL],
-            Some(seat) if seat.leaves_by.is_none() => &[MUTE],
+        match self.participants.get(&leg) {
+            Some(participant) if participant.is_moderator => &[MUTE, LOCK, REMOVE_LAST, MUTE_ALL],
+            Some(participant) if participant.disconnect_deadline.is_none() => &[MUTE],
             Some(_) | None => &[],
         }
     }
 
     /// The participants who are neither moderators nor being disconnected.
-    pub fn participants_mut(&mut self) -> impl Iterator<Item = &mut Seat> {
-        self.seats.values_mut().filter(|seat| seat.is_participant())
+    pub fn participants_mut(&mut self) -> impl Iterator<Item = &mut ParticipantState> {
+        self.participants.values_mut().filter(|participant| participant.is_participant())
     }
 }
 
-impl Seat {
+impl ParticipantState {
     pub fn is_participant(&self) -> bool {
-        !self.is_moderator && self.leaves_by.is_none()
+        !self.is_moderator && self.disconnect_deadline.is_none()
     }
 }
 

@@ -20,7 +20,7 @@ use crate::time::TimeMs;
 /// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.
 const PERIODS_MAX: usize = 16;
 
-/// Sentinel entity id or custody of a merged period whose parts differed. It never matches a current one.
+/// Sentinel entity id or generation of a merged period whose parts differed. It never matches a current one.
 pub const MIXED: u64 = u64::MAX;
 
 named_enum! {
@@ -63,7 +63,7 @@ pub struct PeriodBound {
 /// An object's owners: its clients, a campaign's queue, or an extension's agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ownership {
-    /// Each owner's kind, name and [custody](OwnershipPeriod::custody).
+    /// Each owner's kind, name and [generation](OwnershipPeriod::generation).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owners: BTreeSet<(NameKind, String, u64)>,
     /// An agent who is shared between a client and other work.
@@ -72,10 +72,10 @@ pub struct Ownership {
 }
 
 impl Ownership {
-    /// The names and custodies of the owners of one kind.
+    /// The names and generations of the owners of one kind.
     pub fn of_kind(&self, kind: NameKind) -> impl Iterator<Item = (&str, u64)> {
         let owners = self.owners.iter().filter(move |owner| owner.0 == kind);
-        owners.map(|(_, name, custody)| (name.as_str(), *custody))
+        owners.map(|(_, name, generation)| (name.as_str(), *generation))
     }
 
     pub fn has_kind(&self, kind: NameKind) -> bool {
@@ -104,10 +104,10 @@ pub struct OwnershipPeriod {
     /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
     #[serde(rename = "holder", default, skip_serializing_if = "crate::encoding::is_default")]
     pub entity_id: u64,
-    /// Like `entity_id`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
-    /// and callbacks belong to it.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub custody: u64,
+    /// The ownership generation: like `entity_id`, but it also changes when the object passes to other clients or
+    /// agents. Voicemail, forwarding and callbacks belong to it.
+    #[serde(rename = "custody", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub generation: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ownership: Ownership,
     /// The name's cumulative statistics at the start.
@@ -180,21 +180,22 @@ pub struct OwnershipHistory {
 
 impl OwnershipHistory {
     /// The lowest row id of an extension that a login issued at `issued` may see, if the login has a predecessor in the
-    /// same custody: a removed user, or an agent. `None` for the first owner, who also sees rows older than the login.
-    pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
+    /// same generation: a removed user, or an agent. `None` for the first owner, who also sees rows older than the
+    /// login.
+    pub fn first_visible_id(&self, extension: &Extension, issued: u64) -> Option<u64> {
         let (kind, name) = (NameKind::Extension, extension.as_str());
         let agents = self.periods(kind, name).iter().filter(|period| period.ownership.has_kind(NameKind::Agent));
         let starts = agents.map(|period| period.from.first_id).filter(|start| *start < issued);
         starts
             .chain(self.vacated.get(extension).copied())
-            .filter(|id| self.has_same_custody(kind, name, *id))
+            .filter(|id| self.is_same_generation(kind, name, *id))
             .map(|id| id.max(issued))
             .max()
     }
 
     /// The latest client with this name, as the owner of a queue.
     pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
-        client.map(|name| (name.clone(), self.custody_of(NameKind::Client, name.as_str())))
+        client.map(|name| (name.clone(), self.generation_of(NameKind::Client, name.as_str())))
     }
 
     /// The names of one kind that have ownership periods.
@@ -227,9 +228,9 @@ impl OwnershipHistory {
         self.periods(kind, name).last().map_or(0, |period| period.entity_id)
     }
 
-    /// The latest custody of a name.
-    pub fn custody_of(&self, kind: NameKind, name: &str) -> u64 {
-        self.periods(kind, name).last().map_or(0, |period| period.custody)
+    /// The latest ownership generation of a name.
+    pub fn generation_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.periods(kind, name).last().map_or(0, |period| period.generation)
     }
 
     /// True if the name denotes the same object as when `id` was minted.
@@ -237,9 +238,9 @@ impl OwnershipHistory {
         self.period_at(kind, name, id).is_none_or(|period| period.entity_id == self.entity_id_of(kind, name))
     }
 
-    /// True if the name is in the same custody as when `id` was minted.
-    pub fn has_same_custody(&self, kind: NameKind, name: &str, id: u64) -> bool {
-        self.period_at(kind, name, id).is_none_or(|period| period.custody == self.custody_of(kind, name))
+    /// True if the name's ownership generation has not changed since `id` was minted.
+    pub fn is_same_generation(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.period_at(kind, name, id).is_none_or(|period| period.generation == self.generation_of(kind, name))
     }
 
     /// True if the current period has the `identity` that the name had in a site version.
@@ -253,7 +254,7 @@ impl OwnershipHistory {
         self.names.iter().flat_map(move |(kind, names)| {
             names.iter().filter_map(move |(name, periods)| {
                 let [old, new] = periods.last_chunk::<2>()?;
-                let is_handover = new.from.version == version && new.custody != old.custody;
+                let is_handover = new.from.version == version && new.generation != old.generation;
                 is_handover.then_some(NameHandover { kind: *kind, name, old, new })
             })
         })
@@ -279,7 +280,7 @@ impl OwnershipHistory {
             if let Some(first) = periods.first_mut() {
                 first.until = second.until;
                 first.entity_id = common(first.entity_id, second.entity_id);
-                first.custody = common(first.custody, second.custody);
+                first.generation = common(first.generation, second.generation);
                 first.ownership.is_shared |= first.ownership != second.ownership;
                 first.ownership.owners.retain(|owner| second.ownership.owners.contains(owner));
             }

@@ -237,7 +237,7 @@ impl SpendingRow {
     }
 
     /// Reverts the count of a call started at `at` that was rerouted, and is counted on its new route.
-    pub fn uncount_call(&mut self, at: TimeMs) {
+    pub fn decrement_calls(&mut self, at: TimeMs) {
         let minute = at.0 / MINUTE_MS;
         let bucket = self.recent_starts.iter_mut().find(|(started, _)| *started == minute);
         if let Some((_, count)) = bucket {

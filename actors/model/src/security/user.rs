@@ -52,8 +52,8 @@ pub struct UserRow {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inviter: Option<Inviter>,
     /// The id minted at the last change of role or scope.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub regrant_id: Option<u64>,
+    #[serde(rename = "regrant_id", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub access_change_id: Option<u64>,
 }
 
 /// The issuer of an invitation. The issuer could redeem it, so it grants no older history beyond the issuer's queues.
@@ -73,7 +73,7 @@ impl UserRow {
 
     /// The id at which its scope was granted. Names in the scope refer to their owners at that time.
     pub fn grant_id(&self) -> u64 {
-        self.regrant_id.unwrap_or(self.id)
+        self.access_change_id.unwrap_or(self.id)
     }
 
     pub fn agent_key(&self) -> Option<(TenantId, AgentId)> {

@@ -9,7 +9,7 @@ use strowger_types::named_enum;
 
 use super::{DigitRule, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, Script, Site};
 use crate::ids::{ClientName, Extension};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::limits;
 
 /// The settings that menus and flows share.

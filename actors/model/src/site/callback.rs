@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use crate::ids::HoursName;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Callback {

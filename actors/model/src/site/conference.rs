@@ -7,7 +7,7 @@ use smart_default::SmartDefault;
 
 use super::{RecordRule, Site};
 use crate::ids::{BlobId, Extension};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::limits;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]

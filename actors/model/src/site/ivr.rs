@@ -11,8 +11,8 @@ use smart_default::SmartDefault;
 use super::{AttendantSpec, BotStep, DirectoryStep, SecureDtmfCheck, Site, Target, VariableTarget};
 use crate::acd::skill::SkillRule;
 use crate::ids::{AccountId, BlobId, FlowName, HoursName, LookupName, MailboxName, MenuName, QueueName};
-use crate::ivr::speech::DtmfDigit;
-use crate::ivr::text::{SpokenText, TextSpec};
+use crate::ivr::announcement::DtmfDigit;
+use crate::ivr::tts_template::{SpokenText, TextSpec};
 use crate::limits;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Where a site uses system prompts from a prompt pack.
 
 use super::{AfterHoursAction, Site};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 
 impl Site {
     pub(crate) fn uses_prompt_pack(&self) -> bool {

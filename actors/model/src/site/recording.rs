@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use crate::ids::BlobId;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::limits;
 
 /// The recording policy of a queue, agent or number. If several apply to a call, the latest variant in this enum wins.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use crate::ids::{BlobId, Extension, MailboxName, QueueName};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::limits;
 use crate::site::{Site, Target};
 

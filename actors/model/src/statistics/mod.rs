@@ -2,7 +2,7 @@
 
 mod calls;
 pub mod campaign_call;
-pub mod counted;
+pub mod counted_event;
 pub mod counters;
 pub mod per_client;
 pub mod statement;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::counters::Subject;
 use crate::ids::ClientName;
 
-/// A client with its custody number, which distinguishes clients that reuse a name. `None` is no client.
+/// A client with its ownership generation, which distinguishes clients that reuse a name. `None` is no client.
 pub type QueueOwner = Option<(ClientName, u64)>;
 
 /// The owners of a queue name. A removed queue keeps its last one.

@@ -21,7 +21,7 @@ use crate::keys::{append, terminated};
 use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
-use crate::statistics::counted::CountedEvent;
+use crate::statistics::counted_event::CountedEvent;
 use crate::statistics::counters::{StatsCounters, StatsEvent};
 use crate::time::TimeMs;
 

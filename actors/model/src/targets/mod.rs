@@ -14,7 +14,7 @@ use smart_default::SmartDefault;
 use self::metric::{Driver, Measurement, Metric, Sample};
 use crate::ids::{QueueName, TenantId};
 use crate::site::Site;
-use crate::statistics::counted::CountedEvent;
+use crate::statistics::counted_event::CountedEvent;
 use crate::statistics::counters::Formula;
 use crate::time::TimeMs;
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::text::{FILLERS, apply_masks, digit_runs, digits_in, fold, is_listed, tokens};
+use super::phrase_match::{FILLERS, apply_masks, digit_runs, digits_in, fold, is_listed, tokens};
 use super::{Speaker, Utterance};
 
 // Lists of phrases are separated by commas. Each Chinese character is a word.

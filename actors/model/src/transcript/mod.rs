@@ -1,7 +1,7 @@
 //! Call transcripts. A transcript is deleted with its recording, so retention, legal hold and erasure cover both.
 
 pub mod card;
-pub mod text;
+pub mod phrase_match;
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use crate::call::external::ExternalLeg;
+use crate::call::external_leg::ExternalLeg;
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{AgentId, LegId, TrunkName};
 use crate::limits;

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::Caller;
 use crate::ids::{BlobId, CallId, CustomerId, MailboxName, RecordingId, TenantId};
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::limits;
-use crate::operations::removed::Removal;
+use crate::operations::removed_objects::Removal;
 use crate::recording::RecordingRow;
 use crate::time::TimeMs;
 use crate::voicemail::prompts::VoicemailPrompt;

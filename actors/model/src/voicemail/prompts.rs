@@ -137,7 +137,7 @@ fn caller_id_prompts<'t>(language: impl Numerals<'t>, from: &str) -> Vec<&'t str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ivr::speech::Language;
+    use crate::ivr::announcement::Language;
 
     fn render(language: Language, prompt: &VoicemailPrompt) -> String {
         voicemail_prompt_names(language, prompt).join(" ")

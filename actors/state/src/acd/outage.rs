@@ -3,7 +3,7 @@
 use strowger_model::acd::outage::{OutageRow, default_callback};
 use strowger_model::call::Caller;
 use strowger_model::ids::QueueName;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::limits;
 use strowger_model::pbx::blocklist::patterns_of;
 use strowger_model::pbx::dial_plan::{Destination, emergency_service};

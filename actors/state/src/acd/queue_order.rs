@@ -56,7 +56,7 @@ impl State {
         for entry in self.waiting_calls(&key).filter_map(|other| other.queue_entry.as_ref()) {
             since = since.min(entry.since);
             // A tie goes to the earlier call.
-            let lead = i64::from(!entry.is_rescue && entry.order < id.0);
+            let lead = i64::from(!entry.is_failover_requeue && entry.order < id.0);
             priority = priority.max(entry.priority.saturating_add(lead));
         }
         Some((id.0, since, priority))

@@ -4,7 +4,7 @@ use strowger_model::acd::estimator::{WaitEstimator, WaitInputs};
 use strowger_model::acd::saved_position::count_ahead;
 use strowger_model::call::CallRow;
 use strowger_model::ids::{GroupName, QueueName, TenantKey};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language, QueueAnnouncement};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language, QueueAnnouncement};
 use strowger_model::limits;
 use strowger_model::site::{Site, Target, Treatment};
 use strowger_model::statistics::counters::Subject;

@@ -2,7 +2,7 @@
 
 mod alerting;
 pub mod connected_party;
-pub mod ends;
+pub mod endpoints;
 pub mod parties;
 
 use strowger_model::call::{CallRow, DesiredLegState, LegRow, LegTarget, QueueEntry};

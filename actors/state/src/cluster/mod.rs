@@ -21,7 +21,7 @@ impl State {
             nodes: &self.nodes,
             addresses: &self.addresses,
             preferred_zones: zones.filter(|zones| !zones.is_empty()),
-            weighs_groups: self.has_level(3),
+            prefers_whole_groups: self.has_level(3),
             now: self.meta.now,
         }
     }

@@ -13,7 +13,7 @@ use strowger_model::crm::case::{Case, CaseContent};
 use strowger_model::crm::data_subject::{
     DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case,
 };
-use strowger_model::crm::journal::{ImportedChange, JournalEntry, UndoSkipReason};
+use strowger_model::crm::undo_journal::{ImportedChange, JournalEntry, UndoSkipReason};
 use strowger_model::crm::{Version, VersionContent, WriteBack};
 use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
 use strowger_model::ids::{CustomerId, Extension, TenantId};

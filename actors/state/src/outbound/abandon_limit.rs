@@ -22,7 +22,7 @@ impl State {
         row.dialer.abandon_budget(
             spec.dialer.abandon_max_percent,
             site.tariff.periods(latest_end).day,
-            if self.has_level(3) { self.markable_calls(key) } else { 0 },
+            if self.has_level(3) { self.calls_in_wrap_up(key) } else { 0 },
         )
     }
 

@@ -22,17 +22,17 @@ impl State {
     /// The list that an import with this name extends.
     pub fn list_named(&self, tenant: &TenantId, campaign: &CampaignName, name: &str) -> Option<&LeadList> {
         self.lists_of(tenant, campaign).find(|list| {
-            list.name == name && !list.is_deleted() && self.is_current_custody(tenant, campaign, list.id.0)
+            list.name == name && !list.is_deleted() && self.is_current_generation(tenant, campaign, list.id.0)
         })
     }
 
     /// False for a list or task created while its campaign's name belonged to another client or queue.
-    pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
+    pub fn is_current_generation(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
         let period_at =
             |id| self.sites.get(tenant)?.ownership_history.period_at(NameKind::Campaign, campaign.as_str(), id);
         period_at(id)
             .zip(period_at(u64::MAX))
-            .is_none_or(|(then, now)| then.custody == now.custody || then.ownership == now.ownership)
+            .is_none_or(|(then, now)| then.generation == now.generation || then.ownership == now.ownership)
     }
 
     pub fn list_of(&self, task: &Task) -> Option<&LeadList> {

@@ -64,8 +64,8 @@ pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool 
 
 impl State {
     /// A campaign's calls in wrap-up. Each may yet be marked as an answering machine, so it earns no abandon budget.
-    pub(crate) fn markable_calls(&self, (tenant, campaign): &TenantKey<CampaignName>) -> u64 {
-        let markable = self.agents.values().filter(|agent| {
+    pub(crate) fn calls_in_wrap_up(&self, (tenant, campaign): &TenantKey<CampaignName>) -> u64 {
+        let in_wrap_up = self.agents.values().filter(|agent| {
             matches!(agent.activity, AgentActivity::WrapUp(_))
                 && agent.tenant == *tenant
                 && agent.desktop.last.as_ref().is_some_and(|last| {
@@ -73,7 +73,7 @@ impl State {
                         && last.outcome.as_deref() != Some(MACHINE_OUTCOME)
                 })
         });
-        markable.map(|_| 1).sum()
+        in_wrap_up.map(|_| 1).sum()
     }
 }
 

@@ -23,7 +23,7 @@ impl State {
     }
 
     /// True while the BLF key of a parking slot, of night mode or of a [`BlfToggle`] is lit.
-    pub fn is_feature_lit(&self, (tenant, number): &TenantKey<Extension>) -> bool {
+    pub fn is_feature_blf_on(&self, (tenant, number): &TenantKey<Extension>) -> bool {
         let Some(site) = self.site(tenant) else {
             return false;
         };

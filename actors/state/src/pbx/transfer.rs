@@ -16,7 +16,7 @@ impl State {
     }
 
     /// True for an extension's leg in a room that accepts attended transfers.
-    pub fn can_transfer_seat(&self, call: &CallRow, leg: LegId) -> bool {
+    pub fn can_transfer_into_room(&self, call: &CallRow, leg: LegId) -> bool {
         self.transfer_room(call).is_some()
             && call
                 .connected_legs()

@@ -2,7 +2,7 @@
 
 use strowger_model::call::{CallRow, LegRole};
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;

@@ -46,11 +46,11 @@ impl State {
                 let entity_id = active.ownership_history.entity_id_of(kind, name);
                 let restored = rollback
                     .and_then(|version| active.ownership_history.period_of_version(kind, name, version))
-                    .filter(|period| period.custody != MIXED && (!is_imported || period.entity_id == entity_id))
-                    .map(|period| (period.entity_id, period.custody));
-                let custody = active.ownership_history.custody_of(kind, name);
+                    .filter(|period| period.generation != MIXED && (!is_imported || period.entity_id == entity_id))
+                    .map(|period| (period.entity_id, period.generation));
+                let generation = active.ownership_history.generation_of(kind, name);
                 let is_unchanged =
-                    old.as_ref() == Some(&ownership) && restored.is_none_or(|ids| ids == (entity_id, custody));
+                    old.as_ref() == Some(&ownership) && restored.is_none_or(|ids| ids == (entity_id, generation));
                 // An entity removed before level 3 left no ownership period, only data.
                 let has_data = totals.contains_key(name)
                     || kind == NameKind::Campaign && self.campaigns.contains_key(&(site.tenant.clone(), name.into()));
@@ -58,13 +58,13 @@ impl State {
                 if is_unchanged || is_first {
                     continue;
                 }
-                let in_custody = periods.iter().filter(|period| period.custody == custody);
-                let mut earlier = in_custody.map(|period| &period.ownership).chain(&old);
-                let (entity_id, custody) = match restored {
+                let current_periods = periods.iter().filter(|period| period.generation == generation);
+                let mut earlier = current_periods.map(|period| &period.ownership).chain(&old);
+                let (entity_id, generation) = match restored {
                     Some(ids) => ids,
                     None if old.is_none() => (bound.version, bound.version),
                     None if earlier.any(|earlier| earlier.is_foreign_to(&ownership)) => (entity_id, bound.version),
-                    None => (entity_id, custody),
+                    None => (entity_id, generation),
                 };
                 let baselines = totals.get(name).into_iter().flatten();
                 let baselines = baselines.map(|&(subject, counters)| (subject.clone(), counters.clone())).collect();
@@ -72,7 +72,7 @@ impl State {
                 ownership_history.start_period(
                     kind,
                     name,
-                    OwnershipPeriod { from: bound, until: None, entity_id, custody, ownership, baselines },
+                    OwnershipPeriod { from: bound, until: None, entity_id, generation, ownership, baselines },
                 );
             }
             for (name, ownership) in before {
@@ -126,7 +126,7 @@ fn ownerships<'s>(
     ownership_history: &OwnershipHistory,
     kind: NameKind,
 ) -> BTreeMap<&'s str, Ownership> {
-    let owner = |kind: NameKind, name: &str| (kind, name.to_owned(), ownership_history.custody_of(kind, name));
+    let owner = |kind: NameKind, name: &str| (kind, name.to_owned(), ownership_history.generation_of(kind, name));
     let client = |name: Option<&ClientName>| name.map(|name| owner(NameKind::Client, name.as_str()));
     let mut all: BTreeMap<&str, Ownership> = BTreeMap::new();
     let mut add = |name: &'s str, owner: Option<(NameKind, String, u64)>, is_shared: bool| {

@@ -22,7 +22,7 @@ impl State {
     }
 
     /// A queue in the user's scope that was removed, or whose name was reused, after it was granted.
-    pub fn lapsed_queue<'u>(&self, user: &'u UserRow) -> Option<&'u QueueName> {
+    pub fn stale_queue<'u>(&self, user: &'u UserRow) -> Option<&'u QueueName> {
         let tenant = &user.access.tenant;
         let (site, ownership_history) = (self.site(tenant)?, self.ownership_history(tenant));
         user.access.queues.iter().find(|queue| {

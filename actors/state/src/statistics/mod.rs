@@ -1,6 +1,6 @@
 //! State queries for statistics.
 
-pub mod count;
+pub mod intervals;
 
 use strowger_model::call::CallRow;
 use strowger_model::ids::{AgentId, CallId, ClientName, QueueName};

@@ -223,7 +223,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
             match self.age_of(state, &key.bytes(), row) {
                 Some(Age::Expired) if expired.len() < limit => expired.push(encode_row(row)),
                 Some(Age::Skipped) => {}
-                Some(Age::Expired | Age::Young) | None => break,
+                Some(Age::Expired | Age::Unexpired) | None => break,
             }
         }
         expired

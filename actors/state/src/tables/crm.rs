@@ -2,10 +2,10 @@
 
 use strowger_model::crm::case::case_key;
 use strowger_model::crm::case_summary::CaseSummaryRow;
-use strowger_model::crm::journal::{ImportRun, JournalEntry};
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::ownership::SubjectIdentity;
 use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow, counts_key};
+use strowger_model::crm::undo_journal::{ImportRun, JournalEntry};
 use strowger_model::crm::{
     Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Record, RejectedRow, Version, VersionContent,
     WriteBack, keys,
@@ -139,7 +139,7 @@ pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
     Table::HistoryByAge,
     1,
     Retention::AppendOnly(VERSIONS, |age, _| {
-        keys::parse_by_age(age.key).map_or(Age::Young, |(tenant, until, _)| age.since(Some(&tenant), None, until))
+        keys::parse_by_age(age.key).map_or(Age::Unexpired, |(tenant, until, _)| age.since(Some(&tenant), None, until))
     }),
     |ctx, _| Some((Table::History, keys::parse_by_age(ctx.key)?.2.to_vec())),
 );

@@ -114,7 +114,7 @@ impl<R: StateRow> Key<R, R::Key> {
         Self::Memory(Resident {
             key,
             rows: |state| &**R::table(state),
-            replace: |state, key, row| R::table_mut(state).replace_quietly(key, row),
+            replace: |state, key, row| R::table_mut(state).replace_untracked(key, row),
         })
     }
 }

@@ -17,10 +17,10 @@ use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_model::operations::event::{EventRow, event_position};
 use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};
 use strowger_model::operations::job::{JobQueueRow, JobRow, QueueId};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::operations::node_alarm::NodeAlarm;
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
 use strowger_model::operations::quarantine::QuarantineRow;
-use strowger_model::operations::removed::RemovedRow;
+use strowger_model::operations::removed_objects::RemovedRow;
 use strowger_model::ports::Table;
 use strowger_model::security::access::{AuditRow, TokenRow};
 use strowger_model::security::ban::{BanKey, BanRow};
@@ -28,7 +28,7 @@ use strowger_model::security::user::UserRow;
 use strowger_model::site::row::SiteRow;
 
 use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
-use crate::compare::CompareRow;
+use crate::divergence::CompareRow;
 use crate::store::decode_deadline_key;
 
 register! {

@@ -44,12 +44,12 @@ pub enum Period {
     Fixed(u64),
 }
 
-/// The sweep's verdict on a row.
+/// How the retention sweep classifies a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Age {
     Expired,
     /// Retained, as are all later rows.
-    Young,
+    Unexpired,
     /// Retained, but later rows may have expired.
     Skipped,
 }
@@ -111,7 +111,7 @@ impl Expiry<'_> {
 
     /// For rows that levels 1 and 2 keep indefinitely.
     pub(super) fn since_level_3(&self, id: Option<u64>, at: TimeMs) -> Age {
-        if self.state.has_level(3) { self.since(None, id, at) } else { Age::Young }
+        if self.state.has_level(3) { self.since(None, id, at) } else { Age::Unexpired }
     }
 
     pub(super) fn cutoff(&self) -> TimeMs {
@@ -121,12 +121,12 @@ impl Expiry<'_> {
 
 impl Age {
     pub(super) fn expired_if(is_expired: bool) -> Self {
-        if is_expired { Self::Expired } else { Self::Young }
+        if is_expired { Self::Expired } else { Self::Unexpired }
     }
 
     /// For a table whose keys are not in order of age.
     pub(super) fn unordered(self) -> Self {
-        if self == Self::Young { Self::Skipped } else { self }
+        if self == Self::Unexpired { Self::Skipped } else { self }
     }
 
     pub(super) fn unless(self, is_exempt: bool) -> Self {

@@ -38,12 +38,12 @@ impl State {
     pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
         let (ownership_history, extension) = (self.ownership_history(&key.0), Extension::from(key.1.as_str()));
         // Avoids scanning all users for most mailboxes.
-        ownership_history.succession(&extension, u64::MAX)?;
+        ownership_history.first_visible_id(&extension, u64::MAX)?;
         let user = self
             .users
             .values()
             .find(|user| user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension))?;
-        ownership_history.succession(&extension, user.grant_id())
+        ownership_history.first_visible_id(&extension, user.grant_id())
     }
 
     pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {

@@ -7,7 +7,7 @@ use strowger_actors::ports::LegEvent;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Action, Command};
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_model::site::{RoomSpec, SecureDtmfCheck, SecureDtmfSpec};
 use strowger_state::Wake;
 use tokio::time::{Instant, sleep};

@@ -6,7 +6,7 @@ use strowger_actors::ports::LegEvent;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Command, SiteApply};
 use strowger_model::ids::{BlobId, CallId, Extension, FlowName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec, Prompt, Script,

@@ -6,7 +6,7 @@ use super::super::i18n::Text;
 use super::super::keys::AgentKeyAction;
 use super::super::wrap_up::{self, FieldPrompt};
 use super::lead::lead_summary;
-use super::required::SKIP_REASONS;
+use super::required_fields::SKIP_REASONS;
 use super::{App, Effect, Mode, send_command};
 use crate::error::Failure;
 

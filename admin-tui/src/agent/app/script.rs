@@ -2,7 +2,7 @@
 
 use strowger_api::Action;
 
-use super::super::desk::{ScriptProgress, current_step, script_answers};
+use super::super::desk_stage::{ScriptProgress, current_step, script_answers};
 use super::{App, Effect, RETRY_DELAY_MS};
 
 /// The maximum number of script answers that the server stores.

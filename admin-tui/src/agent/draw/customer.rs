@@ -6,7 +6,7 @@ use strowger_api::{Case, ComputedValue, DeskRecord, DeskTask};
 
 use super::super::app::{App, Mode, lead_summary};
 use super::super::cases::{due_at, is_overdue};
-use super::super::desk::{DeskStage, required_fields};
+use super::super::desk_stage::{DeskStage, required_fields};
 use super::super::i18n::Text;
 use super::super::keys::{self, AgentKeyAction};
 use super::super::wrap_up::{case_label, open_cases};

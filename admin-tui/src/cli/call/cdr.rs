@@ -17,7 +17,7 @@ use crate::cli::listing::{ListDisplayArgs, print_or_watch};
 use crate::client::Client;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
-use crate::sheet::{Layout, Separator, Sheet};
+use crate::spreadsheet::{Layout, Separator, Sheet};
 use crate::{limits, text};
 
 /// CDR subcommands.

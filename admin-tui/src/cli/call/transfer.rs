@@ -6,9 +6,9 @@ use strowger_api::Action;
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
+use crate::event_stream::{EventStream, StreamItem};
 use crate::limits;
 use crate::render::Output;
-use crate::stream::{EventStream, StreamItem};
 use crate::transfer::{Transfer, TransferResult};
 
 /// The state of a transfer when the command ends.

@@ -109,14 +109,14 @@ fn describe_end(record: &Value, segments: &[Value]) -> String {
     }
     let number = |field: &str| record[field].as_u64().unwrap_or_default();
     let status = cdr::status_text(record);
-    let mut rung: Vec<&str> = Vec::new();
+    let mut offered_to: Vec<&str> = Vec::new();
     for segment in segments.iter().filter(|segment| segment["kind"] == "ring") {
         let party = segment["party"].as_str().unwrap_or_default();
-        if !rung.contains(&party) {
-            rung.push(party);
+        if !offered_to.contains(&party) {
+            offered_to.push(party);
         }
     }
-    let ringing = (!rung.is_empty()).then(|| format!("it rang {}", rung.join(", ")));
+    let ringing = (!offered_to.is_empty()).then(|| format!("it rang {}", offered_to.join(", ")));
     match (record["disposition"].as_str().unwrap_or_default(), ringing) {
         ("answered", _) => match answered_by(record, segments) {
             Some(party) => format!("{party} answered it"),

@@ -7,7 +7,7 @@ use strowger_api::{CaRotation, CaStatus, CaStepOptions, ops};
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
-use crate::{nodes, text};
+use crate::{discovery, text};
 
 /// Cluster CA subcommands.
 #[derive(Debug, Subcommand)]
@@ -48,7 +48,7 @@ pub fn run(session: &Session, verb: CaVerb) -> Result<Exit, Failure> {
         client.send(request.json(), &CaStepOptions { force })
     };
     // After an activation, a login that lacks the staged CA could no longer fetch it.
-    nodes::update_login_ca(client);
+    discovery::update_login_ca(client);
     let status = match verb {
         CaVerb::Export => return export(session),
         CaVerb::Show => client.call(ops::ca_show().json()),
@@ -61,7 +61,7 @@ pub fn run(session: &Session, verb: CaVerb) -> Result<Exit, Failure> {
         CaVerb::Rollback(step) => send(ops::ca_rollback(), step),
         CaVerb::Cancel(step) => send(ops::ca_cancel(), step),
     }?;
-    nodes::update_login_ca(client);
+    discovery::update_login_ca(client);
     print_status(session, &status)
 }
 

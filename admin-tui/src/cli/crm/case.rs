@@ -12,7 +12,7 @@ use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
-use crate::sheet::{Column, Kind as ColumnKind, Layout, Sheet};
+use crate::spreadsheet::{Column, Kind as ColumnKind, Layout, Sheet};
 
 /// Default row limit of `case list`.
 const DEFAULT_LIMIT: usize = 100;

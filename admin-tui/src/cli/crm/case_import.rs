@@ -7,7 +7,7 @@ use strowger_api::{Case, CaseKind, CaseRequest, ImportCheck, ops};
 use strowger_formats::table::{CellFormat, Field, Row, Schema, Table, crm};
 
 use crate::cli::reject_file::Rejects;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -36,7 +36,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     let file = &args.table;
     let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
     table.require(&["subject", "customer", "number", "note"]).map_err(|error| file.failure(error))?;
-    table::report(&table);
+    table_import::report(&table);
     if args.undo {
         return undo(session, args, &table, &kinds);
     }
@@ -48,8 +48,10 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
             let reason = if row.error.is_some() {
                 row.error.clone()
             } else if file.dry_run {
-                let mut invalid =
-                    table::validate_rows(session, &ImportCheck { cases: vec![request], ..ImportCheck::default() })?;
+                let mut invalid = table_import::validate_rows(
+                    session,
+                    &ImportCheck { cases: vec![request], ..ImportCheck::default() },
+                )?;
                 invalid.pop().map(|reject| reject.reason)
             } else if is_unreachable {
                 Some("not sent".to_owned())
@@ -69,11 +71,11 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
         Ok(())
     })?;
     if file.dry_run {
-        return table::end_dry_run(session, &table, rejects);
+        return table_import::end_dry_run(session, &table, rejects);
     }
     let path = rejects.file().map(|path| path.display().to_string());
     let result = json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path});
-    table::print_result(session, &table, &shape::CASES_IMPORTED, result)?;
+    table_import::print_result(session, &table, &shape::CASES_IMPORTED, result)?;
     let exit = rejects.finish()?;
     Ok(if is_unreachable { Exit::Unreachable } else { exit })
 }
@@ -99,7 +101,7 @@ fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKi
         Ok(())
     })?;
     let result = json!({"deleted": deleted, "kept": kept, "dry_run": args.table.dry_run});
-    table::print_result(session, table, &shape::CASES_UNDONE, result)?;
+    table_import::print_result(session, table, &shape::CASES_UNDONE, result)?;
     Ok(Exit::Done)
 }
 
@@ -191,7 +193,7 @@ fn case_request(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportA
 
 /// Opens a case. Retries only failures after which it definitely was not created.
 fn send(session: &Session, request: &CaseRequest) -> Result<(), Failure> {
-    let mut retry = crate::cli::table::Retry::default();
+    let mut retry = crate::cli::table_import::Retry::default();
     loop {
         match session.client.send(ops::case_open().json(), request) {
             Ok(_) => return Ok(()),

@@ -11,7 +11,7 @@ use super::customer::CUSTOMER;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::sheet::{Column, Kind as ColumnKind, Layout, Separator, Sheet};
+use crate::spreadsheet::{Column, Kind as ColumnKind, Layout, Separator, Sheet};
 use crate::{limits, text};
 
 /// Built-in customer columns.

@@ -18,7 +18,7 @@ use super::customer::CUSTOMER;
 use crate::cli::Session;
 use crate::cli::embedded_import::note;
 use crate::cli::reject_file::Rejects;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::shape;
@@ -47,7 +47,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     let table = Table::open(&source, &schema(kind), &options).map_err(failed)?;
     let required: &[&str] = if is_customer { &["id", "name", "number"] } else { &["id", "customer"] };
     table.require(required).map_err(failed)?;
-    table::report(&table);
+    table_import::report(&table);
     if !table.has("id") {
         note!("no id column: IDs are derived from each row; choose a column with --map COLUMN=id");
     }
@@ -100,12 +100,12 @@ impl Import<'_> {
             let (upload, mut rejects) = self.batch(rows);
             let check = json!({"target": kind.name, list: upload});
             let request = ops::import_check().cast::<Vec<CustomerReject>, _>();
-            rejects.extend(table::send(self.session, &request, &check)?);
+            rejects.extend(table_import::send(self.session, &request, &check)?);
             self.rejects.add_listed(rows, &rejects);
             Ok(())
         })?;
         self.report_suppressed_warnings();
-        table::end_dry_run(self.session, self.table, self.rejects)
+        table_import::end_dry_run(self.session, self.table, self.rejects)
     }
 
     fn store(mut self, args: &ImportArgs, kind: &Kind, id: &str) -> Result<Exit, Failure> {
@@ -116,7 +116,9 @@ impl Import<'_> {
         };
         let mut progress = match fetch_progress(session, id)? {
             Some(saved) if args.resume => saved,
-            _ => table::send(session, &request, &json!({"import": id, "offset": 0, "rows": [], "restart": true}))?,
+            _ => {
+                table_import::send(session, &request, &json!({"import": id, "offset": 0, "rows": [], "restart": true}))?
+            }
         };
         if progress.rows > 0 {
             note!("resuming after {} rows", progress.rows);
@@ -137,7 +139,7 @@ impl Import<'_> {
             let (mut upload, mut rejects) = self.batch(new);
             (upload["offset"], upload["last"]) = (json!(progress.rows), json!(is_last));
             let rejected_before = progress.rejected;
-            progress = table::send(session, &request, &upload)?;
+            progress = table_import::send(session, &request, &upload)?;
             rejects.append(&mut progress.rejects);
             if rejected_before + (rejects.len() as u64) < progress.rejected {
                 // Some were rejected only when they were applied.
@@ -153,7 +155,7 @@ impl Import<'_> {
         if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
             note!("{missing} further rejected rows are not listed; import the file again without --resume");
         }
-        table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
+        table_import::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
         if let Some(run) = &progress.run {
             note!("to undo this import: strowger import undo {}", sanitise(run));
         }

@@ -8,7 +8,7 @@ use strowger_api::{ImportRun, ops};
 use crate::cli::Session;
 use crate::cli::confirm::{is_interactive, prompt_yes_no};
 use crate::cli::listing::{PagedList, print_paged};
-use crate::cli::table::{self, Retry};
+use crate::cli::table_import::{self, Retry};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
@@ -45,7 +45,7 @@ pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     match verb {
         ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
         ImportVerb::Undo { id, yes } => undo(session, &id, yes),
-        ImportVerb::Spared { id } => list(ops::import_skipped(&id).json_items(), "cursor", &shape::SPARED_ROW),
+        ImportVerb::Spared { id } => list(ops::import_skipped(&id).json_items(), "cursor", &shape::UNDO_SKIPPED_ROW),
     }
 }
 
@@ -59,7 +59,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         session.print("nothing was undone\n")?;
         return Ok(Exit::Refused);
     }
-    let run = await_undo(session, table::send(session, &ops::import_undo(&run.id), &())?)?;
+    let run = await_undo(session, table_import::send(session, &ops::import_undo(&run.id), &())?)?;
     let skipped = session.client.call(ops::import_skipped(&run.id).json_items())?;
     if session.output == Output::Table {
         session.print(&format!(
@@ -67,7 +67,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
             run.removed, run.restored, run.dnc_removed, run.skipped
         ))?;
         if !skipped.is_empty() {
-            session.print_rows(&shape::SPARED_ROW, &skipped)?;
+            session.print_rows(&shape::UNDO_SKIPPED_ROW, &skipped)?;
         }
     } else {
         let mut result = json!(run);

@@ -10,7 +10,7 @@ use crate::cli::crm::export::print_summary;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::shape;
-use crate::sheet::{Column, Kind, Layout, Sheet};
+use crate::spreadsheet::{Column, Kind, Layout, Sheet};
 
 /// Export columns: those that `[[faq]]` loads, plus the view count.
 const COLUMNS: [(&str, u8, Kind); 4] = [

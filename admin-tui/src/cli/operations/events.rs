@@ -7,8 +7,8 @@ use strowger_api::Event;
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
+use crate::event_stream::{EventStream, StreamItem};
 use crate::render::{self, Output, shape};
-use crate::stream::{EventStream, StreamItem};
 use crate::{limits, text};
 
 /// Prints events until `limit` is reached, the user interrupts, or no node responds.

@@ -11,7 +11,7 @@ use strowger_formats::table::{Field, Locale, Row, Schema, Table, cell, crm, fold
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
@@ -39,7 +39,7 @@ pub fn run(
     let (mut stored, mut rows, mut rejected) = (0, 0, 0);
     for (sheet, mut table) in (1..).zip(tables) {
         infer_number_columns(&mut table);
-        table::report(&table);
+        table_import::report(&table);
         let mut rejects = Rejects::numbered(args, &table, sheet);
         for title in
             table.titles.iter().chain(&table.header).filter(|row| row.non_empty_cells().any(cell::contains_phone))
@@ -84,7 +84,7 @@ fn store(
     failed: &mut Vec<CustomerReject>,
 ) -> Result<usize, Failure> {
     let numbers = found.iter().map(|(_, number)| number.clone()).collect();
-    let invalid = table::validate_rows(session, &ImportCheck { numbers, ..ImportCheck::default() })?;
+    let invalid = table_import::validate_rows(session, &ImportCheck { numbers, ..ImportCheck::default() })?;
     let mut invalid: BTreeMap<u64, String> = invalid.into_iter().map(|reject| (reject.line, reject.reason)).collect();
     let mut numbers = Vec::new();
     for (index, (line, number)) in (0..).zip(found) {
@@ -96,7 +96,7 @@ fn store(
     }
     let count = numbers.len();
     if !is_dry_run && count > 0 {
-        table::send(session, request, &OptOutRequest { numbers, reason: reason.map(str::to_owned) })?;
+        table_import::send(session, request, &OptOutRequest { numbers, reason: reason.map(str::to_owned) })?;
     }
     Ok(count)
 }

@@ -15,7 +15,7 @@ use super::lead_file::{LeadFile, StatusRules};
 use crate::cli::Session;
 use crate::cli::embedded_import::note;
 use crate::cli::reject_file::Rejects;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
@@ -260,7 +260,7 @@ impl Import<'_> {
         }
         let sources = std::mem::take(&mut preview.sources);
         let body = TaskPreview { list: self.list.map(str::to_owned), uploads: std::mem::take(&mut preview.uploads) };
-        let results = table::send(self.session, &ops::task_preview(&self.args.campaign), &body)?;
+        let results = table_import::send(self.session, &ops::task_preview(&self.args.campaign), &body)?;
         for (rows, result) in sources.into_iter().zip(results) {
             if let Some(rows) = rows {
                 self.record_result(&rows, result, Vec::new());
@@ -313,7 +313,7 @@ impl Import<'_> {
 
     fn check(&self, tasks: Vec<TaskLine>) -> Result<Vec<CustomerReject>, Failure> {
         let target = self.args.campaign.clone();
-        table::validate_rows(self.session, &ImportCheck { target, tasks, ..ImportCheck::default() })
+        table_import::validate_rows(self.session, &ImportCheck { target, tasks, ..ImportCheck::default() })
     }
 
     fn send(&self, mut rows: Vec<TaskLine>, settings: Option<LeadListEdit>) -> Result<TasksImported, Failure> {
@@ -339,7 +339,7 @@ impl Import<'_> {
             None => ops::task_import(&self.args.campaign),
         };
         let upload = TaskUpload { rows, recycle: self.args.recycle, columns: self.file.headings(), settings };
-        table::send(self.session, &request, &upload)
+        table_import::send(self.session, &request, &upload)
     }
 
     /// Below feature level 3, a node would dial these rows, so marked numbers go to the DNC list and finished rows are
@@ -356,14 +356,16 @@ impl Import<'_> {
             numbers.extend(row.number.into_iter().chain(row.lead.unwrap_or_default().alternates));
         }
         for chunk in numbers.chunks(limits::IMPORT_ROWS) {
-            let invalid =
-                table::validate_rows(self.session, &ImportCheck { numbers: chunk.to_vec(), ..ImportCheck::default() })?;
+            let invalid = table_import::validate_rows(
+                self.session,
+                &ImportCheck { numbers: chunk.to_vec(), ..ImportCheck::default() },
+            )?;
             let valid = (0u64..).zip(chunk).filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
             let request = OptOutRequest {
                 numbers: valid.map(|(_, number)| number.clone()).collect(),
                 reason: Some("marked do-not-call in a lead file".to_owned()),
             };
-            table::send(self.session, &ops::dnc_add(), &request)?;
+            table_import::send(self.session, &ops::dnc_add(), &request)?;
         }
         Ok(result)
     }
@@ -408,7 +410,7 @@ impl Import<'_> {
                     "{created} new leads, {existing} duplicates, {reached} already finished, {closed}, {updated} updated"
                 );
             }
-            return table::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
+            return table_import::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
         }
         if self.session.output == Output::Table {
             let added = match self.list {
@@ -426,7 +428,7 @@ impl Import<'_> {
             let mut result = json!(self.total);
             result["list"] = json!(self.list.or(self.has_lists.then_some("default")));
             result["unknown_statuses"] = json!(self.unknown);
-            table::print_result(self.session, &self.file.table, &shape::TASKS_IMPORTED, result)?;
+            table_import::print_result(self.session, &self.file.table, &shape::TASKS_IMPORTED, result)?;
         }
         let exit = self.rejects.finish()?;
         Ok(if self.invalid_dnc_rows > 0 { Exit::Refused } else { exit })

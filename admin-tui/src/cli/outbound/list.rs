@@ -9,10 +9,10 @@ use strowger_api::{LeadListEdit, RecycleRequest, ops};
 
 use super::lead_import::{self, ImportArgs};
 use super::list_export;
-use crate::cli::{Session, confirm, table};
+use crate::cli::{Session, confirm, table_import};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-use crate::sheet::Separator;
+use crate::spreadsheet::Separator;
 use crate::text::sanitise;
 
 /// How often a running recycle is polled.
@@ -150,7 +150,7 @@ fn recycle(session: &Session, target: &ListRef, selection: &RecycleRequest) -> R
     let mut status = session.client.send(ops::list_recycle(campaign, list).json(), selection)?;
     while status["operation"] == "recycle" {
         std::thread::sleep(POLL_INTERVAL);
-        status = table::send(session, &ops::list_show(campaign, list).cast::<Value, Value>(), &json!({}))?;
+        status = table_import::send(session, &ops::list_show(campaign, list).cast::<Value, Value>(), &json!({}))?;
     }
     if status["not_recycled"] != 0 {
         eprintln!(

@@ -7,11 +7,11 @@ use strowger_api::{Task, TaskPage, ops};
 
 use super::lead_file::unique_heading;
 use super::list::ListRef;
-use crate::cli::{Session, table};
+use crate::cli::{Session, table_import};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
-use crate::sheet::{Column, Kind, Layout, Separator, Sheet};
+use crate::spreadsheet::{Column, Kind, Layout, Separator, Sheet};
 use crate::text::sanitise;
 
 const RESULT_COLUMNS: [(&str, Kind); 11] = [
@@ -46,7 +46,7 @@ pub(super) fn run(
     loop {
         let query = [("after", after), ("limit", Some(limits::RECORDS_PAGE.to_string()))];
         let request = ops::list_export(campaign, list).params(&query).cast::<TaskPage, Value>();
-        let page = table::send(session, &request, &json!({}))?;
+        let page = table_import::send(session, &request, &json!({}))?;
         count += page.tasks.len();
         for task in page.tasks {
             sheet.add(&row(task))?;

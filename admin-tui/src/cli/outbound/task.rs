@@ -12,11 +12,11 @@ use super::lead_import::{self, ImportArgs};
 use crate::cli::Session;
 use crate::cli::crm::export::print_summary;
 use crate::cli::listing::{PagedList, TimeRange, print_paged, warn_truncated};
-use crate::cli::table::TableArgs;
+use crate::cli::table_import::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
-use crate::sheet::{Column, Kind as ColumnKind, Layout, Sheet};
+use crate::spreadsheet::{Column, Kind as ColumnKind, Layout, Sheet};
 
 /// Task subcommands.
 #[derive(Debug, Subcommand)]

@@ -9,7 +9,7 @@ use strowger_formats::table::{Error, Row, Schema, Source, Table};
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
 use crate::cli::site::{as_invalid_file, read_limited};
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::Failure;
 use crate::limits;
 use crate::text::sanitise;
@@ -24,11 +24,11 @@ pub(crate) struct AtomicImport {
 impl AtomicImport {
     /// Returns the node's response if every row is valid.
     pub(crate) fn run(&self, session: &Session, args: &TableArgs) -> Result<Value, Failure> {
-        let failure = |error| table::failure("SW0209", &args.file, error);
+        let failure = |error| table_import::failure("SW0209", &args.file, error);
         let source = source(&args.file)?;
         let options = args.options(session, &NotationArgs::default())?;
         let table = Table::open(&source, &self.schema, &options).map_err(failure)?;
-        table::report(&table);
+        table_import::report(&table);
         (self.require)(&table).map_err(failure)?;
         let rows = rows(&table).map_err(failure)?;
         let unreadable = |row: &Row| {
@@ -78,7 +78,7 @@ impl AtomicImport {
     fn reject(&self, rejects: &mut Rejects, rows: &[Row], reasons: &BTreeMap<u64, String>) -> String {
         for row in rows {
             let reason = reasons.get(&row.line);
-            rejects.add_quietly(row, reason.map_or("valid", String::as_str));
+            rejects.add_without_printing(row, reason.map_or("valid", String::as_str));
             if let Some(reason) = reason {
                 eprintln!("line {} rejected: {}", row.line, sanitise(reason));
             }

@@ -7,7 +7,7 @@ use strowger_formats::table::pbx;
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
 use crate::cli::site::edit::ObjectVerb;
-use crate::cli::table::TableArgs;
+use crate::cli::table_import::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
@@ -19,7 +19,7 @@ pub enum ExtensionVerb {
     Import {
         /// The table, with the columns `extension` and `password`
         #[command(flatten)]
-        table: crate::cli::table::TableArgs,
+        table: crate::cli::table_import::TableArgs,
         /// Remove previously imported extensions that are not in this file
         #[arg(long)]
         replace: bool,

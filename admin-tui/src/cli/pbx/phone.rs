@@ -7,7 +7,7 @@ use strowger_formats::table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
-use crate::cli::table::TableArgs;
+use crate::cli::table_import::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
@@ -37,7 +37,7 @@ pub enum PhoneVerb {
         auto_answer: bool,
     },
     /// Add or update phones from a table (mac, extension, model); any error aborts the whole import
-    Import(crate::cli::table::TableArgs),
+    Import(crate::cli::table_import::TableArgs),
 }
 
 pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {

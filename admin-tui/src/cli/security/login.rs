@@ -15,11 +15,11 @@ use strowger_api::{LoginRequest, ops};
 
 use crate::cli::Session;
 use crate::client::Client;
+use crate::credentials::{self, CredentialFiles};
 use crate::endpoint::{self, Access, Endpoint, Token};
 use crate::error::{Exit, Failure};
-use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output};
-use crate::{limits, nodes, text, tls};
+use crate::{discovery, limits, text, tls};
 
 /// Arguments of `login`.
 #[derive(Debug, clap::Args)]
@@ -62,10 +62,10 @@ pub fn run(output: Output, credential_files: &CredentialFiles, login: &LoginArgs
     };
     let client = connect(Some(token.clone()))?;
     // The given node comes first; the others are for failover.
-    let nodes = nodes::find_reachable(&client, limits::RESPONSE_TIMEOUT)?;
+    let nodes = discovery::find_reachable(&client, limits::RESPONSE_TIMEOUT)?;
     let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    let dir = files::save_login(&urls, &token, user.as_deref(), &roots)?;
-    nodes::update_login_ca(&client);
+    let dir = credentials::save_login(&urls, &token, user.as_deref(), &roots)?;
+    discovery::update_login_ca(&client);
     if user.is_some() && credential_files.token.is_some() {
         eprintln!("note: --token-file and STROWGER_TOKEN_FILE take precedence over this login");
     }
@@ -86,7 +86,7 @@ pub fn logout(session: &Session) -> Result<Exit, Failure> {
         Ok(_) | Err(Failure::Api { status: Some(401), .. }) => {}
         Err(failure) => return Err(failure),
     }
-    files::delete_login(session.client.access().token_file.as_deref())?;
+    credentials::delete_login(session.client.access().token_file.as_deref())?;
     super::user::print_done(session, json!({}))
 }
 
@@ -126,7 +126,7 @@ fn fetch_verified_ca(endpoint: &Endpoint, expected: Option<&str>) -> Result<Cert
     let actual = fingerprint(&ca);
     let is_trusted = match expected {
         Some(expected) => normalise_fingerprint(expected) == normalise_fingerprint(&actual),
-        None if files::is_saved_ca(&ca) => true,
+        None if credentials::is_saved_ca(&ca) => true,
         None if io::stdin().is_terminal() => confirm_fingerprint(endpoint, &actual)?,
         None => {
             return Err(Failure::usage(

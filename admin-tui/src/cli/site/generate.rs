@@ -56,7 +56,7 @@ pub struct NewSite {
     #[arg(long, value_name = "FILE", conflicts_with = "extensions")]
     pub extensions_file: Option<PathBuf>,
     /// Read a column of that file, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = crate::cli::table::parse_mapping)]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = crate::cli::table_import::parse_mapping)]
     pub map: Vec<(String, String)>,
     /// Sheet of that workbook; by default the visible one with matching columns
     #[arg(long, value_name = "NAME")]

@@ -20,7 +20,7 @@ const HELP: &str = "SW0670";
 const PAUSED_AGENTS_MAX: usize = 3;
 /// Alarm code: cases are overdue.
 const CASES_OVERDUE: &str = "SW0690";
-/// Alarm code: set-aside, failed and unknown messages.
+/// Alarm code: quarantined, failed and unknown messages.
 const MESSAGE_PROBLEMS: &str = "SW0801";
 /// With fewer calls in half an hour, a missed goal may be noise.
 const SAMPLE_SIZE_MIN: u64 = 10;

@@ -55,7 +55,7 @@ pub fn recordings(ctx: &ViewContext<'_>) -> Grid {
         let score = recording.review.as_ref();
         let score = score.map(|review| format!("{} {}", review.score, review.text));
         let cells = vec![
-            super::history::started(ctx, &recording.began_at),
+            super::call_history::started(ctx, &recording.began_at),
             cell(&party_label(recording.name.as_deref(), &recording.from)),
             duration_cell(recording.length_ms),
             cell(&agents.join(", ")),

@@ -4,6 +4,8 @@ mod adherence;
 mod agents;
 mod alarms;
 mod call;
+mod call_history;
+mod callbacks_and_search;
 mod calls;
 mod campaign_live;
 mod campaigns;
@@ -11,18 +13,16 @@ mod cases;
 mod cdrs;
 mod conversations;
 mod customer_details;
-mod customers;
 mod funnel;
-mod history;
 mod lead_lists;
 mod mailboxes;
 mod nodes;
 mod outcomes;
+mod phones_and_hours;
 mod queues;
 mod resource;
 mod reviews;
 mod targets;
-mod telephony;
 mod trunks;
 
 use std::collections::HashMap;
@@ -233,9 +233,9 @@ pub fn grid(pane: Pane, ctx: &ViewContext<'_>, filter: &str) -> Grid {
         Pane::Callers => return queues::callers(ctx),
         Pane::Agents => return agents::attention_grid(ctx),
         Pane::Stuck => return calls::stuck_grid(ctx),
-        Pane::List(View::Search) => return customers::global_search(ctx, filter),
+        Pane::List(View::Search) => return callbacks_and_search::global_search(ctx, filter),
         Pane::List(View::Cases) => return cases::grid(ctx, filter),
-        Pane::List(View::History) => return history::grid(ctx, filter),
+        Pane::List(View::History) => return call_history::grid(ctx, filter),
         Pane::List(view) => view,
     };
     let grid = match view {
@@ -245,17 +245,17 @@ pub fn grid(pane: Pane, ctx: &ViewContext<'_>, filter: &str) -> Grid {
         View::Queues => queues::grid(ctx),
         View::Agents => agents::grid(ctx),
         View::Calls => calls::grid(ctx),
-        View::Phones => telephony::phones(ctx),
+        View::Phones => phones_and_hours::phones(ctx),
         View::Nodes => nodes::grid(ctx),
         View::Trunks => trunks::grid(ctx),
-        View::Abandoned => customers::abandoned(ctx),
+        View::Abandoned => callbacks_and_search::abandoned(ctx),
         View::Mailboxes => mailboxes::grid(ctx),
-        View::Callbacks => customers::callbacks(ctx),
+        View::Callbacks => callbacks_and_search::callbacks(ctx),
         View::Conversations => conversations::grid(ctx),
         View::Channels => conversations::channels(ctx),
         View::Resources => resource::grid(ctx),
         View::Adherence => adherence::grid(ctx),
-        View::Hours => telephony::hours(ctx),
+        View::Hours => phones_and_hours::hours(ctx),
         View::CallReasons => cases::call_reasons(ctx),
         View::Campaigns => campaigns::grid(ctx),
         View::Funnel => funnel::grid(ctx),
@@ -282,15 +282,15 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &agents::COLUMNS,
         &calls::STUCK,
         &calls::COLUMNS,
-        &telephony::PHONES,
+        &phones_and_hours::PHONES,
         &resource::INDEX,
         &adherence::COLUMNS,
-        &telephony::HOURS,
+        &phones_and_hours::HOURS,
         &nodes::COLUMNS,
         &trunks::COLUMNS,
-        &customers::ABANDONED,
-        &customers::CALLBACKS,
-        &customers::SEARCH,
+        &callbacks_and_search::ABANDONED,
+        &callbacks_and_search::CALLBACKS,
+        &callbacks_and_search::SEARCH,
         &mailboxes::COLUMNS,
         &targets::COLUMNS,
         &cases::COLUMNS,
@@ -300,7 +300,7 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &cdrs::WRITE_BACKS,
         &cdrs::RECORDINGS,
         &reviews::COLUMNS,
-        &history::COLUMNS,
+        &call_history::COLUMNS,
     ];
     let headings = all.into_iter().flatten().chain(super::historical::columns()).map(|column| column.heading);
     headings.filter(|heading| !heading.is_empty())
@@ -380,8 +380,8 @@ fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Queue => queues::detail(ctx, target),
         TargetKind::Agent => agents::detail(ctx, target),
         TargetKind::Call => call::detail(ctx, id),
-        TargetKind::Abandoned => customers::abandoned_detail(ctx, id),
-        TargetKind::Callback => customers::callback_detail(ctx, id),
+        TargetKind::Abandoned => callbacks_and_search::abandoned_detail(ctx, id),
+        TargetKind::Callback => callbacks_and_search::callback_detail(ctx, id),
         TargetKind::Customer => customer_details::detail(ctx, id),
         TargetKind::Cdr => cdrs::detail(ctx, id),
         TargetKind::Review => reviews::detail(ctx, id),
@@ -397,11 +397,11 @@ fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Document => resource::document(ctx),
         TargetKind::Mailbox => mailboxes::detail(ctx, id),
         TargetKind::Message => mailboxes::voicemail_detail(ctx, id),
-        TargetKind::Phone => telephony::phone(ctx, id),
+        TargetKind::Phone => phones_and_hours::phone(ctx, id),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(ctx, id),
         TargetKind::Channel => conversations::channel_detail(ctx, id),
         TargetKind::Resource => resource::detail(ctx, id).unwrap_or_default(),
-        TargetKind::Hours => telephony::hours_detail(ctx, id),
+        TargetKind::Hours => phones_and_hours::hours_detail(ctx, id),
         TargetKind::Node => nodes::detail(ctx, id),
         TargetKind::Trunk => trunks::detail(ctx, id),
         TargetKind::Ladder => super::historical::ladder::detail(ctx, id),
@@ -502,7 +502,9 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         TargetKind::Task => campaigns::task_name(model, id),
         TargetKind::OutcomeCalls => Some(outcomes::name(id).to_owned()),
         TargetKind::Segment => funnel::name(model, id),
-        TargetKind::Abandoned | TargetKind::Callback | TargetKind::Customer => customers::name(model, target),
+        TargetKind::Abandoned | TargetKind::Callback | TargetKind::Customer => {
+            callbacks_and_search::name(model, target)
+        }
         TargetKind::Message => {
             let message = model.messages.iter().find(|message| message.id == id);
             message.map(|message| message.from.clone())

@@ -1,7 +1,7 @@
 //! The reporting database, a derived and disposable replica of the history for SQL and search, and the queue and agent
 //! [`statistics`], which are read from the replicated counters.
 
-pub mod digest;
+pub mod cdr_summary;
 mod feed;
 mod handle;
 mod health;

@@ -10,7 +10,7 @@ mod hours;
 mod peaks;
 mod profile;
 mod season;
-mod structure;
+mod structural_effects;
 mod volume;
 
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ mod campaigns;
 mod chats;
 mod failures;
 mod parties;
-mod rows;
+mod row_store;
 mod totals;
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use strowger_platform::operator_error::{OperatorError, code};
 use self::campaigns::{Dialer, OutboundCall};
 use self::chats::Visitor;
 use self::parties::{LiveCall, Party};
-use self::rows::MemoryRows;
+use self::row_store::MemoryRows;
 pub use self::totals::{Outcome, Run};
 use crate::failure::Component;
 use crate::scenario::{Centre, Rehearsal, Scenario};

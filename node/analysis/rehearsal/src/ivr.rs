@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use strowger_model::ids::QueueName;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::bot::{BotReport, BotStatus};
 use strowger_model::ivr::flow::direct_dial::DirectDial;
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
 
 /// Path costs. One menu or flow costs 1, so a caller prefers any path by DTMF to a timeout.

@@ -3,6 +3,7 @@
 //! The real state machine makes every routing decision. Callers, agents and carriers are modelled in `engine`. A result
 //! depends only on the input files, the options and the seed.
 
+mod agent_states;
 mod calls;
 mod engine;
 mod estimate;
@@ -12,8 +13,7 @@ mod input;
 mod ivr;
 mod limits;
 mod options;
-mod presence;
-mod recorded;
+mod recorded_stats;
 mod report;
 mod routes;
 mod scenario;

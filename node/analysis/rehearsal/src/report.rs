@@ -7,7 +7,7 @@ use strowger_model::statistics::counters::{Formula, StatsCounters};
 
 use crate::engine::{Outcome, Run};
 use crate::estimate::Estimate;
-use crate::recorded::RecordedCalls;
+use crate::recorded_stats::RecordedCalls;
 use crate::scenario::{Rehearsal, Scenario};
 use crate::time::HOUR;
 

@@ -11,8 +11,8 @@ use strowger_model::ids::AgentId;
 use strowger_planning::shifts::{self, Shift};
 use strowger_platform::operator_error::{OperatorError, code};
 
+use crate::agent_states::{self, WorkPeriod};
 use crate::failure::{Component, Failure};
-use crate::presence::{self, WorkPeriod};
 use crate::routes::Routes;
 use crate::site::{ModelSite, UNLIMITED_TRUNK};
 use crate::time::{Clock, MINUTE};
@@ -263,8 +263,8 @@ impl<'p> ShiftPlan<'p> {
 
     fn recorded(file: &'p Path, table_options: &Options, clock: &Clock) -> Result<Self, OperatorError> {
         let mut notes = Vec::new();
-        let periods =
-            presence::read(file, table_options, clock, &mut notes).map_err(|error| input::input_error(file, error))?;
+        let periods = agent_states::read(file, table_options, clock, &mut notes)
+            .map_err(|error| input::input_error(file, error))?;
         Ok(Self {
             file,
             first_day: periods.iter().map(|(_, from, _)| clock.local(*from).date()).min(),

@@ -8,7 +8,7 @@ use strowger_formats::table::Error;
 use strowger_platform::operator_error::OperatorError;
 
 use crate::input::input_error;
-use crate::recorded::RecordedCalls;
+use crate::recorded_stats::RecordedCalls;
 use crate::report::{formula, service_level};
 use crate::scenario::Rehearsal;
 use crate::{RehearseOptions, simulate_all};

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use strowger_model::ids::{AccountId, TenantId};
 use strowger_model::site::{AccountSpec, Site};
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::failure::{Backoff, redact};
+use strowger_platform::external_error::{Backoff, redact};
 use strowger_platform::http_client::Credential;
 use strowger_platform::operator_error::{code, printable};
 use strowger_service::NodeContext;

@@ -13,7 +13,7 @@ use strowger_model::conversation::{
 };
 use strowger_model::ids::AccountId;
 use strowger_platform::egress::signing_key;
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::http_client::parse_ca_certificates;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};

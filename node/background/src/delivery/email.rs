@@ -4,7 +4,7 @@ use lettre::message::header::ContentType;
 use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
 use lettre::{Address, Message};
 use strowger_platform::config::MailConfig;
-use strowger_platform::failure::Failure;
+use strowger_platform::external_error::Failure;
 
 use crate::delivery::limits;
 use crate::delivery::smtp::{Account, Client, Secret, Server};

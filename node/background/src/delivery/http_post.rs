@@ -11,7 +11,7 @@ use rustls_pki_types::CertificateDer;
 use sha2::Sha256;
 use strowger_model::site::WebhookSpec;
 use strowger_platform::egress::signing_key;
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::http_client::{Client, Credential, Destinations, parse_ca_certificates};
 
 use crate::delivery::limits;

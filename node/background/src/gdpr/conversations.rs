@@ -13,7 +13,7 @@ use strowger_state::crm::participant::Participation;
 pub(crate) fn messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
     all_messages(rows, row).filter(|message| !is_withheld(message)).map(|mut message| {
         let envelope = &mut *message.content.envelope;
-        if envelope.is_side {
+        if envelope.is_side_thread {
             (envelope.to, envelope.cc) = (Vec::new(), Vec::new());
             (message.undelivered, message.error) = (Vec::new(), None);
         }
@@ -44,7 +44,7 @@ pub(crate) fn describe_participation(participation: &Participation) -> Value {
 }
 
 fn is_withheld(message: &Message) -> bool {
-    message.content.envelope.is_side && message.content.envelope.is_third_party
+    message.content.envelope.is_side_thread && message.content.envelope.is_third_party
 }
 
 fn all_messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {

@@ -53,7 +53,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use zip::ZipWriter;
 use zip::write::{SimpleFileOptions, StreamWriter};
 
-use super::page::Page;
+use super::export_html::Page;
 use crate::gdpr::subject::{Subject, conversations_of};
 use crate::gdpr::{conversations, limits};
 

@@ -7,7 +7,7 @@ use strowger_analytics::search::{SearchIndex, SubjectRows};
 use strowger_model::conversation::ConversationRow;
 use strowger_model::conversation::read::{conversation, customers_at};
 use strowger_model::crm::ownership::own_emails;
-use strowger_model::crm::sharing::{SharedAddresses, unambiguous_clients};
+use strowger_model::crm::shared_address::{SharedAddresses, unambiguous_clients};
 use strowger_model::crm::{Customer, DataSubject, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::TenantId;

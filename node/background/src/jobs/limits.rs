@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 pub use strowger_platform::limits::COMMIT_DEADLINE;
 
 /// Backoff between attempts after a job-specific error.
@@ -25,10 +25,10 @@ pub const REJECTION_STREAK: usize = 20;
 /// Unclassified errors that dead-letter a job once other jobs have succeeded.
 pub const POISON_FAILURES: u32 = 5;
 /// Maximum retry delay while it is unknown whether the job or the provider is at fault. Its requests may be billed.
-pub const UNPROVEN_DELAY_MAX: Duration = Duration::from_secs(120);
+pub const UNATTRIBUTED_DELAY_MAX: Duration = Duration::from_secs(120);
 /// Errors not yet attributed to the job or the provider that dead-letter a job while the breaker is closed: about a
 /// day.
-pub const UNPROVEN_FAILURES: u32 = 780;
+pub const UNATTRIBUTED_FAILURES: u32 = 780;
 /// Unclassified errors after which the next job in the partition is tried, to distinguish a poison job from an outage.
 pub const OVERTAKE_AFTER: u32 = 6;
 /// A shorter pause raises the alarm only if its probe fails too.

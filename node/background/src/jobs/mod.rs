@@ -13,7 +13,7 @@ mod tests;
 mod window;
 
 pub use strowger_model::operations::job::{Job, JobKind};
-pub use strowger_platform::failure::{Failure, Scope};
+pub use strowger_platform::external_error::{Failure, Scope};
 
 pub(crate) use self::attempt::wait_stored;
 pub use self::attempt::{Attempt, commit};

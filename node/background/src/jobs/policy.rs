@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use strowger_platform::failure::redact;
+use strowger_platform::external_error::redact;
 
 use crate::jobs::{Failure, Job, Outcome, Scope, Verdict, limits};
 
@@ -52,8 +52,8 @@ struct Streaks {
 #[derive(Clone, Copy, Default)]
 struct Suspect {
     since: Duration,
-    unproven: u32,
-    proven: u32,
+    unattributed: u32,
+    attributed: u32,
 }
 
 impl Policy {
@@ -149,8 +149,8 @@ impl Policy {
         let (failure, suspect) = (report.result.as_ref().err()?, self.suspects.get(&report.job.item)?);
         let is_unclassified = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
         // During an outage trials are rare, because a recovery just before one would fail a good job.
-        let is_due = suspect.unproven >= limits::OVERTAKE_AFTER
-            && (self.outage.open.is_none() || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
+        let is_due = suspect.unattributed >= limits::OVERTAKE_AFTER
+            && (self.outage.open.is_none() || suspect.unattributed.is_multiple_of(limits::OVERTAKE_AFTER));
         (is_unclassified && is_due && self.last_success < Some(suspect.since)).then(|| failure.message.clone())
     }
 
@@ -164,8 +164,8 @@ impl Policy {
             self.suspects.pop_last();
         }
         let suspect = Suspect {
-            unproven: previous.unproven + u32::from(!is_proven && !is_provider_fault),
-            proven: previous.proven + u32::from(is_proven),
+            unattributed: previous.unattributed + u32::from(!is_proven && !is_provider_fault),
+            attributed: previous.attributed + u32::from(is_proven),
             ..previous
         };
         self.suspects.insert(item.clone(), suspect);
@@ -184,19 +184,19 @@ impl Policy {
             Verdict::Unknown(failure.message.clone())
         } else if is_proven && failure.scope == Scope::UnclassifiedTemporary {
             retry_or_fail(&report.job, failure, random)
-        } else if is_proven && !is_provider_fault && suspect.proven >= limits::POISON_FAILURES
+        } else if is_proven && !is_provider_fault && suspect.attributed >= limits::POISON_FAILURES
             || matches!(failure.scope, Scope::Unclassified | Scope::UnclassifiedTemporary)
                 && self.outage.open.is_none()
-                && suspect.unproven >= limits::UNPROVEN_FAILURES
+                && suspect.unattributed >= limits::UNATTRIBUTED_FAILURES
         {
             Verdict::Failed(failure.message.clone())
         } else if is_proven {
-            retry(failure, limits::RETRY_BACKOFF.delay(previous.proven), !is_provider_fault)
+            retry(failure, limits::RETRY_BACKOFF.delay(previous.attributed), !is_provider_fault)
         } else if self.outage.open.is_some() {
             Verdict::Retry { after: Duration::ZERO, error: failure.message.clone(), counts_as_attempt: false }
         } else {
-            let age_delay = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
-            retry(failure, limits::PROBE_BACKOFF.delay(previous.unproven).max(age_delay), false)
+            let age_delay = (age / 10).min(limits::UNATTRIBUTED_DELAY_MAX);
+            retry(failure, limits::PROBE_BACKOFF.delay(previous.unattributed).max(age_delay), false)
         }
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use strowger_api::{Alarm, Timestamp};
 use strowger_platform::config::MailConfig;
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_audio::recording::layout::Layout;
+use strowger_audio::recording::assembly::Layout;
 use strowger_media::Clip;
 use strowger_model::command::{Command, VoicemailChange};
 use strowger_model::ids::RecordingId;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::operations::job::MAIL_TARGET;
 use strowger_model::operations::restore_hold::HeldWork;
 use strowger_model::voicemail::mailbox::VoicemailRow;

@@ -14,7 +14,7 @@ use strowger_model::ids::{CallId, NodeId, TenantId, WebhookName};
 use strowger_model::operations::dead_letter::{DeadLetterChange, Delivery};
 use strowger_model::operations::event::{EventRow, event_key, event_position};
 use strowger_model::operations::job::{EXPIRED, QueueId};
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::ports::Table;
 use strowger_model::site::WebhookSpec;
 use strowger_platform::masking::Mask;

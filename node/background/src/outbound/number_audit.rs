@@ -13,7 +13,7 @@ use strowger_model::crm::keys as customer_keys;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::OPT_OUTS_PER_COMMAND;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::is_address_key;
+use strowger_model::outbound::personalisation::is_address_key;
 use strowger_model::outbound::task::keys;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;

@@ -2,7 +2,7 @@
 
 use strowger_formats::document::{Cell, Table};
 use strowger_model::conversation::Medium;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_service::view::call::summary::format_duration;
 use strowger_site::screen_pop_url::escape;
 

@@ -7,7 +7,7 @@ use strowger_analytics::query::limits::SERIES_MAX;
 use strowger_analytics::query::{Job, Viewer};
 use strowger_api::QueryResult;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::site::{ReportChart, SavedReportSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::code;

@@ -4,15 +4,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strowger_audio::recording::assembly::{Layout, RATE};
 use strowger_audio::recording::catalog::Catalog;
-use strowger_audio::recording::layout::{Layout, RATE};
 use strowger_media::{Clip, RecordingChunk};
 use strowger_model::ids::RecordingId;
 use strowger_model::limits::TRANSCRIPT_BYTES;
 use strowger_model::recording::RecordingRow;
 use strowger_model::site::Site;
 use strowger_model::transcript::card::mask_card_data;
-use strowger_model::transcript::text::matching_rules;
+use strowger_model::transcript::phrase_match::matching_rules;
 use strowger_model::transcript::{Speaker, TranscriptChange, Utterance};
 use strowger_service::NodeContext;
 

@@ -2,6 +2,7 @@
 //! requests between nodes, and data dips.
 
 pub mod alarms;
+pub mod atomic_file;
 pub mod backup_status;
 pub mod blobs;
 pub mod bootstrap;
@@ -10,11 +11,11 @@ pub mod clock;
 pub mod clock_offset;
 pub mod config;
 pub mod continuous_backup;
-pub mod descriptors;
 pub mod disk;
-pub mod durable;
 pub mod egress;
-pub mod failure;
+pub mod external_error;
+pub mod fd_limit;
+pub mod file_owner;
 pub mod http_client;
 pub mod limits;
 pub mod logging;
@@ -25,18 +26,17 @@ pub mod memory;
 pub mod networks;
 pub mod object_store;
 pub mod operator_error;
-pub mod ownership;
-pub mod peer;
+pub mod peer_rpc;
 pub mod phone_login;
 pub mod public_certificate;
 pub mod rate_limit;
+pub mod resource_usage;
 pub mod runtime;
 pub mod secrets;
 pub mod systemd;
 pub mod tombstones;
 pub mod toml_reader;
 pub mod turn;
-pub mod usage;
 pub mod webrtc_login;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

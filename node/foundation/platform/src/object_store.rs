@@ -10,8 +10,8 @@ use strowger_model::recording::archive::ArchiveObject;
 use strowger_supervisor::task;
 
 pub use self::s3::S3;
-use crate::durable;
-use crate::failure::Failure;
+use crate::atomic_file;
+use crate::external_error::Failure;
 
 /// The error kind of a deletion that the store refuses for this object, as under Object Lock.
 pub const LOCKED: io::ErrorKind = io::ErrorKind::ResourceBusy;
@@ -64,7 +64,7 @@ impl Backend {
     fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
         match self {
             Self::Directory(root) => {
-                durable::write(&path(root, name)?, content)?;
+                atomic_file::write(&path(root, name)?, content)?;
                 std::fs::File::open(root)?.sync_all()
             }
             Self::S3(s3) => s3.put(name, content),
@@ -78,7 +78,7 @@ impl Backend {
         };
         let temp_path = path(root, &format!("{name}~{:x}", rand::random::<u64>()))?;
         let is_new = !temp_path.parent().is_some_and(Path::is_dir);
-        durable::write(&temp_path, content)?;
+        atomic_file::write(&temp_path, content)?;
         std::fs::rename(&temp_path, root.join(name))?;
         let dirs_to_sync = if is_new { name.split('/').count() } else { 1 };
         let mut directories = temp_path.ancestors().skip(1).take(dirs_to_sync);

@@ -395,7 +395,7 @@ pub mod code {
     /// A queue's fallback extension has no registered phone.
     pub const QUEUE_FALLBACK_UNREACHABLE: &str = "SW0624";
     /// No node holds a service address.
-    pub const ADDRESS_UNHELD: &str = "SW0618";
+    pub const ADDRESS_WITHOUT_HOLDER: &str = "SW0618";
     /// A preferred zone cannot take effect.
     pub const PREFERRED_ZONE: &str = "SW1239";
     /// Calls keep a service address from returning to its preferred zone.

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-pub use strowger_model::nearest::nearest;
+pub use strowger_model::suggestion::nearest;
 use strowger_model::toml_error;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

@@ -5,13 +5,13 @@ mod check;
 use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
 use strowger_model::ivr::flow::lookup::CALLER;
-use strowger_model::outbound::recipient::BUILT_IN;
+use strowger_model::outbound::personalisation::BUILT_IN;
 use strowger_model::site::{CampaignSpec, VariantSpec};
 use strowger_platform::operator_error::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::call_limits::{format_amount, parse_money};
 use super::keys::{SiteKey, read_into};
-use super::limit::{format_amount, parse_money};
 use super::naming::{validate_name, value_error};
 use super::read::{Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
 use super::{bind, display};

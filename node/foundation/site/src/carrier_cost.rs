@@ -6,8 +6,8 @@ use strowger_model::ids::{ClientName, TrunkName};
 use strowger_model::site::Site;
 use strowger_platform::operator_error::OperatorError;
 
+use super::call_limits::parse_money;
 use super::keys::{NumberKey, TrunkKey};
-use super::limit::parse_money;
 use super::read::{Part, SiteReader};
 
 /// One cent, in millionths of the currency unit.

@@ -16,7 +16,7 @@ use strowger_model::site::{
     RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
 };
 
-use super::{campaign, display, external_crm, hours, kinds, limit, range, segmentation};
+use super::{call_limits, campaign, display, external_crm, hours, kinds, range, segmentation};
 use crate::warnings;
 
 /// Agents listed by name per queue; the rest are only counted.
@@ -388,8 +388,8 @@ fn external_calls(site: &Site) -> Vec<String> {
         lines.push(parts.join("; "));
     }
     if !site.routes.is_empty() {
-        lines.push(limit::describe_allowed(site));
-        lines.extend(limit::describe_exceptions(site));
+        lines.push(call_limits::describe_allowed(site));
+        lines.extend(call_limits::describe_exceptions(site));
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
         let numbers = display::list(&site.emergency).replace(',', ", ");
@@ -441,7 +441,7 @@ fn missing_settings(site: &Site) -> Vec<String> {
         "no area in [tenant]: local numbers are sent to carriers without an area code",
     );
     warn_if(site.timezone == "UTC", "no timezone in [tenant]: business hours, reports and displayed times use UTC");
-    missing.extend(limit::missing_prerequisites(site));
+    missing.extend(call_limits::missing_prerequisites(site));
     missing.extend(incomplete_objects(site));
     missing.extend(unused_lookups(site));
     missing.extend(super::stream::warnings(site));
@@ -487,7 +487,7 @@ fn incomplete_objects(site: &Site) -> Vec<String> {
             let callback = queue.treatment.callback.as_ref();
             callback.and_then(|callback| callback.hours.as_ref()) == Some(name)
         });
-        let in_limits = limit::all_limits(site).any(|limits| limits.hours.as_ref() == Some(name));
+        let in_limits = call_limits::all_limits(site).any(|limits| limits.hours.as_ref() == Some(name));
         let mut campaigns = site.records.campaigns.values();
         let in_campaigns = campaigns.any(|campaign| campaign.all_hours().any(|hours| hours == name));
         let mut cases = site.records.cases.values();

@@ -5,7 +5,7 @@ use strowger_model::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
 use strowger_platform::operator_error::OperatorError;
 
 use super::keys::SiteKey;
-use super::phones::zone::Zone;
+use super::phones::time_zone::Zone;
 use super::read::{Part, SiteReader, value_error};
 
 type CampaignKey = SiteKey<CampaignSpec>;

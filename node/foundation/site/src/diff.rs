@@ -10,10 +10,10 @@ use strowger_model::site::{ClientSpec, DesktopSpec, RateSpec, SegmentSpec, Site}
 
 use super::keys::SiteKey;
 use super::{
-    ParsedSite, cases, centre, codes, contact, credential, crm_sync, desktop, display, external_crm, fax, hours, kinds,
-    kpi, language, limit, lookup, mailbox, network, paging, parking, privacy, provisioning, public, quality, range,
-    read, report, ring_group, room, route, saved_report, script, secure_dtmf, segmentation, station, stream, tables,
-    training, transcription, web, webhook,
+    ParsedSite, acd, call_limits, cases, codes, contact, credential, crm_sync, desktop, display, external_crm, fax,
+    hours, kinds, kpi, language, lookup, mailbox, network, paging, parking, privacy, provisioning, public, quality,
+    range, read, report, ring_group, room, route, saved_report, script, secure_dtmf, segmentation, station, stream,
+    tables, training, transcription, web, webhook,
 };
 
 /// Maximum diff length; further lines are only counted.
@@ -47,7 +47,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
             (has_rules, site.numbering.country.is_empty())
         };
         if barring_state(before) != barring_state(new) && !new.routes.is_empty() {
-            diff.lines.push(format!("~ now {}", limit::describe_allowed(new)));
+            diff.lines.push(format!("~ now {}", call_limits::describe_allowed(new)));
         }
     }
     diff.set("service address", |site| &site.service_addresses);
@@ -95,7 +95,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff_accounts(&mut diff);
     diff.section("webhook", &[webhook::WEBHOOK], |site| &site.webhooks);
     diff.section("mailbox", &[mailbox::MAILBOX], |site| &site.mailboxes.all);
-    let agents = diff.section("agent", &[centre::AGENT], |site| &site.agents);
+    let agents = diff.section("agent", &[acd::AGENT], |site| &site.agents);
     diff.section("trunk", tables::TRUNK, |site| &site.trunks);
     diff.singleton("provisioning", &[provisioning::PROVISIONING], |site| &site.provisioning);
     diff.singleton("codes", &[codes::CODES], |site| &site.codes);
@@ -128,15 +128,15 @@ fn client_fields(spec: &ClientSpec) -> Fields {
 /// Diffs the sections that are stored as lists, matching entries by reason or prefix.
 fn diff_lists(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
-    diff.list("pause", &[centre::PAUSE], |site| &site.pauses, |pause| pause.reason.clone());
+    diff.list("pause", &[acd::PAUSE], |site| &site.pauses, |pause| pause.reason.clone());
     diff.list("route", &[route::ROUTE], |site| &site.routes, route::title);
     if is_reordered(&before.routes, &new.routes, route::title) {
         let titles: Vec<String> = new.routes.iter().map(route::title).collect();
         diff.lines.push(format!("~ route order: {}", titles.join(", ")));
     }
     let [old_costs, new_costs] = [before, new].map(super::carrier_cost::prices_by_label);
-    diff.map("cost", &old_costs, &new_costs, |price| vec![("amount", limit::format_amount(*price))]);
-    diff.list("rate", &[limit::RATE], |site| &site.tariff.rates, rate_label);
+    diff.map("cost", &old_costs, &new_costs, |price| vec![("amount", call_limits::format_amount(*price))]);
+    diff.list("rate", &[call_limits::RATE], |site| &site.tariff.rates, rate_label);
 }
 
 /// Labels a rate by its prefix. The rate without a prefix is the default.

@@ -3,15 +3,15 @@
 //! An object that shares its definition, through a range, a date list or an extension table, first gets a
 //! section of its own with the same settings.
 
-pub mod changes;
 mod document;
-mod identity;
+mod object_names;
 pub mod policy;
 pub mod redact;
-mod rows;
 pub(crate) mod schema;
+mod table_rows;
 #[cfg(test)]
 mod tests;
+pub mod version_diff;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Draft {
     /// Applies one edit. `uploads` are the files that its values may refer to.
     pub fn apply(&mut self, edit: &SiteEdit, uploads: &Files) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
-        let name = identity::normalise(section, &edit.name)?;
+        let name = object_names::normalise(section, &edit.name)?;
         if edit.op == EditOp::Delete {
             return self.delete(section, &name);
         }
@@ -109,7 +109,7 @@ impl Draft {
             entries.push(Values::new());
         }
         if section.allows_unnamed() {
-            let names = identity::unique_names(section, &entries);
+            let names = object_names::unique_names(section, &entries);
             for values in &mut entries {
                 values.retain(|key, _| !section.is_identity_key(key));
             }
@@ -118,7 +118,7 @@ impl Draft {
         // A number's own section overrides a range.
         entries.sort_by_key(|values| !values.contains_key("range"));
         for mut values in entries {
-            let names = identity::names(section, &values);
+            let names = object_names::names(section, &values);
             values.retain(|key, _| !section.is_identity_key(key));
             objects.extend(names.into_iter().map(|name| (name, values.clone())));
         }
@@ -130,9 +130,9 @@ impl Draft {
             return Ok(0);
         }
         let mut table = Table::new();
-        identity::assign(section, &mut table, name, &self.site);
+        object_names::assign(section, &mut table, name, &self.site);
         let existing = self.objects(section)?;
-        let names = identity::names(section, &document::values(&table));
+        let names = object_names::names(section, &document::values(&table));
         if let Some(name) = names.iter().find(|name| existing.contains_key(*name)) {
             let what = format!("{} {name} already exists", section.name);
             return Err(OperatorError::new(code::SITE_DUPLICATE, what, "choose another name, or edit it"));
@@ -186,24 +186,24 @@ impl Draft {
         }
         if section.name == "holiday" {
             for table in document::tables(&mut self.document, section.name)?.iter_mut() {
-                identity::split_dates(table, name);
+                object_names::split_dates(table, name);
             }
         }
         let entries = document::entries(&self.document, section.name);
         if section.allows_unnamed() {
-            let index = identity::unique_names(section, &entries).iter().position(|candidate| candidate == name);
+            let index = object_names::unique_names(section, &entries).iter().position(|candidate| candidate == name);
             return index.ok_or_else(|| not_found(section.name, name));
         }
         let is_dedicated =
-            |values: &Values| string(values, "range") == Some(name) || identity::names(section, values) == [name];
+            |values: &Values| string(values, "range") == Some(name) || object_names::names(section, values) == [name];
         if let Some(index) = entries.iter().position(is_dedicated) {
             return Ok(index);
         }
         for (index, values) in entries.iter().enumerate() {
-            let names = identity::names(section, values);
+            let names = object_names::names(section, values);
             if let Some(member) = names.iter().position(|candidate| candidate == name) {
                 let tables = document::tables(&mut self.document, section.name)?;
-                return Ok(identity::split(section, tables, index, &names, member));
+                return Ok(object_names::split(section, tables, index, &names, member));
             }
         }
         Err(not_found(section.name, name))

@@ -7,13 +7,13 @@ use std::path::{Component, Path};
 use std::rc::Rc;
 
 use strowger_api::PROMPT_SET_AUDIO_SUFFIXES;
-use strowger_audio::speech::lexicon::{self, PromptSet, PromptSetError, PromptSetFiles};
+use strowger_audio::speech::prompt_set::{self, PromptSet, PromptSetError, PromptSetFiles};
 use strowger_audio::speech::system_prompts::NOT_SPOKEN;
 use strowger_audio::speech::tts::Utterance;
 use strowger_model::ids::BlobId;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
-use strowger_model::ivr::speech::Language;
-use strowger_model::ivr::value::ValueKind;
+use strowger_model::ivr::spoken_value::ValueKind;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -68,7 +68,7 @@ impl PromptSetSource {
 
 /// The built-in prompt sets, excluding languages that ship with recordings.
 pub(super) fn built_in_prompt_sets() -> BTreeMap<String, Rc<PromptSetSource>> {
-    let dirs = lexicon::BUILT_IN_SETS.into_iter();
+    let dirs = prompt_set::BUILT_IN_SETS.into_iter();
     let unrecorded = dirs.filter(|(code, _)| Language::parse(code).is_none());
     let sources = unrecorded.map(|(code, dir)| {
         let source = PromptSetSource {
@@ -243,7 +243,7 @@ pub(super) fn content_hash(prompt_set: &CustomPromptSet) -> BlobId {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_model::ivr::text::TextSpec;
+    use strowger_model::ivr::tts_template::TextSpec;
     use strowger_model::site::{FlowStep, Site};
 
     use super::super::{ParsedSite, read, tests::wav};

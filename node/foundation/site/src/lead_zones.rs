@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use strowger_formats::table::{cell, fold};
 
-use crate::phones::zone::Zone;
+use crate::phones::time_zone::Zone;
 
 const ZONE_HEADINGS: &str =
     "tz timezonename tzname gmtoffsetnow gmtoffset utcoffset tzoffset zeitzone zonahoraria 时区";

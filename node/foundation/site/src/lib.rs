@@ -5,8 +5,10 @@
 //! stores or applies anything. The caller supplies the TTS engine ([`read_with_tts`]).
 
 mod account;
+mod acd;
 pub mod audio;
 mod bind;
+pub mod call_limits;
 mod campaign;
 mod campaign_content;
 mod campaign_limits;
@@ -14,7 +16,6 @@ mod carrier;
 mod carrier_cost;
 mod case_actions;
 mod cases;
-mod centre;
 mod chat;
 mod client;
 mod client_content;
@@ -22,7 +23,6 @@ mod codes;
 mod connector;
 mod contact;
 mod credential;
-mod crm;
 mod crm_sync;
 pub mod describe;
 mod desktop;
@@ -34,12 +34,12 @@ pub mod edit;
 mod email;
 mod email_intake;
 pub mod emergency;
+mod encryption;
 pub mod errors;
 mod external_crm;
 mod fax;
 pub mod files;
 mod flow_test;
-mod foreign;
 mod global;
 mod holiday;
 pub mod hours;
@@ -49,15 +49,16 @@ mod kinds;
 mod kpi;
 mod language;
 pub mod lead_zones;
-pub mod limit;
 pub mod limits;
 mod lookup;
 mod mailbox;
 mod naming;
 mod network;
 mod night_mode;
+mod numbering_plan;
 mod paging;
 mod parking;
+mod pbx_key_hints;
 pub mod phones;
 mod premium;
 mod price;
@@ -81,7 +82,6 @@ mod saved_report;
 pub mod screen_pop_url;
 mod script;
 pub mod script_versions;
-mod secure;
 mod secure_dtmf;
 mod segmentation;
 pub mod sheet;
@@ -107,7 +107,7 @@ pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_audio::speech::tts::site::{StubSynthesizer, Synthesizer};
+use strowger_audio::speech::tts::static_prompts::{StubSynthesizer, Synthesizer};
 use strowger_model::ids::{BlobId, Extension, LookupName, TrunkName, WebhookName};
 use strowger_model::site::Site;
 use strowger_platform::operator_error::{OperatorError, code};
@@ -144,7 +144,7 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
     syntax: code::SITE_SYNTAX,
     unknown: code::SITE_UNKNOWN_KEY,
     value: code::SITE_VALUE,
-    foreign_key_hint: foreign::equivalent_key,
+    foreign_key_hint: pbx_key_hints::equivalent_key,
 };
 
 /// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by

@@ -5,8 +5,8 @@ use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
+use super::call_limits::{format_amount, parse_money};
 use super::keys::{GlobalKey, SiteKey};
-use super::limit::{format_amount, parse_money};
 use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
 use super::{bind, display};
 use crate::limits;

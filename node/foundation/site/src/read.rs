@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use strowger_audio::speech::tts::site::Synthesizer;
+use strowger_audio::speech::tts::static_prompts::Synthesizer;
 use strowger_formats::table::pbx::User;
 use strowger_model::ids::{BlobId, Extension, SpeechId, TenantId};
-use strowger_model::ivr::value::ValueKind;
+use strowger_model::ivr::spoken_value::ValueKind;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{AfterHoursAction, ExtensionSpec, NumberSpec, Script, Site, Target};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, Section};
 
-use super::centre::NameRefs;
+use super::acd::NameRefs;
 use super::device::expand_contact;
 use super::errors::{ErrorCollector, SiteErrors};
 use super::global::{MONITORING, parse_digest_algorithms, parse_domain, parse_service_addresses};
@@ -22,8 +22,8 @@ pub(super) use super::naming::{
     normalize_number, parse_email_address, parse_value, read_label, read_name, too_many, validate_name, value_error,
 };
 use super::{
-    ParsedSite, bind, client, crm, desktop, display, emergency, hours, import, language, limit, mailbox, recording,
-    script, secure, tables, tts, typos, users,
+    ParsedSite, bind, call_limits, client, desktop, display, emergency, encryption, hours, import, language, mailbox,
+    numbering_plan, recording, script, tables, tts, typos, users,
 };
 use crate::limits;
 
@@ -112,10 +112,10 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "maximum [attempts per person](../supervisors/dial-results.md#attempt-caps) within seven days, across all campaigns; unlimited by default",
         |site| &mut site.records.attempts_per_week,
     ).since(3),
-    crm::COUNTRY,
-    crm::AREA,
-    crm::TRUNK_PREFIX,
-    crm::INTERNATIONAL_PREFIX,
+    numbering_plan::COUNTRY,
+    numbering_plan::AREA,
+    numbering_plan::TRUNK_PREFIX,
+    numbering_plan::INTERNATIONAL_PREFIX,
     emergency::EMERGENCY,
     emergency::LOCAL_EMERGENCY,
     GlobalKey::seconds(
@@ -144,8 +144,8 @@ pub(super) const TENANT: &[GlobalKey] = &[
     recording::REFUSE_KEY,
     mailbox::DAYS,
     mailbox::OPERATOR,
-    secure::ORIGINS,
-    secure::EMBED_ORIGINS,
+    encryption::ORIGINS,
+    encryption::EMBED_ORIGINS,
 ];
 
 pub(super) const EXTENSION: &[ExtensionKey] = &[
@@ -222,7 +222,7 @@ super::paging::INTERCOM,
         |extension| bind::checked(&mut extension.pickup, validate_name),
     ).since(1),
     recording::EXTENSION,
-    secure::EXTENSION,
+    encryption::EXTENSION,
 ];
 
 pub(super) const NUMBER: &[NumberKey] = &[
@@ -570,7 +570,7 @@ impl<'a> SiteReader<'a> {
         site.files = files.map(|(path, (id, _))| (path, id)).collect();
         let queue_music = || site.queues.values().find_map(|queue| queue.music);
         site.music = site.music.or_else(queue_music);
-        limit::apply_defaults(site);
+        call_limits::apply_defaults(site);
         parsed.ineffective.extend(super::contact::warnings(site));
         (parsed, self.errors)
     }
@@ -650,7 +650,7 @@ impl<'a> SiteReader<'a> {
         let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::External(String::new())));
         read_into(&[NUMBER], self, &mut part, &mut spec)?;
         let cost = part.text("cost_per_minute")?;
-        let cost = cost.as_ref().map(limit::parse_money).transpose()?;
+        let cost = cost.as_ref().map(call_limits::parse_money).transpose()?;
         let client = part.text("client")?;
         let location = part.location_of("number");
         for (number, target) in numbers.into_iter().zip(targets) {

@@ -1,6 +1,6 @@
 //! Call recording keys.
 
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
 use strowger_platform::operator_error::OperatorError;
 

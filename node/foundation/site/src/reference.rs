@@ -5,8 +5,8 @@ use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, 
 use super::edit::schema::Section;
 use super::keys::{SiteKey, alternatives};
 use super::{
-    campaign, campaign_content, cases, centre, codes, crm_sync, desktop, display, external_crm, flow_test, hours,
-    kinds, language, limit, lookup, mailbox, parking, price, privacy, provisioning, public, read, report, ring_group,
+    acd, call_limits, campaign, campaign_content, cases, codes, crm_sync, desktop, display, external_crm, flow_test,
+    hours, kinds, language, lookup, mailbox, parking, price, privacy, provisioning, public, read, report, ring_group,
     room, script, secure_dtmf, segmentation, tables, webhook,
 };
 
@@ -175,7 +175,7 @@ fn build() -> Reference {
         tables::QUEUE,
     );
     doc.push_str("\nEach entry in `relax`:\n");
-    doc.table(&[centre::STEP]);
+    doc.table(&[acd::STEP]);
     doc.section(
         "[[client]]",
         "An outsourcer's client companies. See [clients](../supervisors/clients.md).",
@@ -276,10 +276,10 @@ fn build() -> Reference {
         "API keys and OAuth 2. See [outbound authentication](../integrators/credentials.md).",
         &[super::credential::CREDENTIAL],
     );
-    doc.section("[[agent]]", "Agents, with their queues and skills.", &[centre::AGENT]);
-    doc.section("[[skill]]", "Valid agent skills. If none are declared, any skill name is accepted.", &[centre::SKILL]);
-    doc.section("[[team]]", "Valid teams. If none are declared, any team name is accepted.", &[centre::TEAM]);
-    doc.section("[[pause]]", "Not ready reason codes. If any are defined, agents must choose one.", &[centre::PAUSE]);
+    doc.section("[[agent]]", "Agents, with their queues and skills.", &[acd::AGENT]);
+    doc.section("[[skill]]", "Valid agent skills. If none are declared, any skill name is accepted.", &[acd::SKILL]);
+    doc.section("[[team]]", "Valid teams. If none are declared, any team name is accepted.", &[acd::TEAM]);
+    doc.section("[[pause]]", "Not ready reason codes. If any are defined, agents must choose one.", &[acd::PAUSE]);
     doc.section(
         "[[hours]]",
         "Weekly schedules; omitted days are closed. See [business hours](../operators/business-hours.md).",
@@ -302,7 +302,7 @@ fn build() -> Reference {
     doc.section(
         "[[rate]]",
         "Outbound call rates, used for [spending limits](../operators/toll-fraud.md#minute-and-spending-limits).",
-        &[limit::RATE],
+        &[call_limits::RATE],
     );
     add_crm_sections(doc);
     doc.section(

@@ -149,7 +149,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_model::ivr::speech::Language;
+    use strowger_model::ivr::announcement::Language;
 
     use super::super::read;
 

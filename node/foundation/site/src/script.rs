@@ -14,8 +14,8 @@ use smart_default::SmartDefault;
 use strowger_model::call::data::FROM_CARRIER;
 use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, FlowName, HoursName, LookupName, MenuName};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits::{INPUT_ATTEMPTS, INPUT_DIGITS, INPUT_TIMEOUT_MS, LOOKUP_TIMEOUT_MS};
 use strowger_model::site::{
     Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec,

@@ -4,13 +4,13 @@ use strowger_api as api;
 use strowger_audio::speech::system_prompts::render_site_text;
 use strowger_model::call::data::Variables;
 use strowger_model::ids::{ClientName, RecordingId};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
 use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecureDtmfLookupRequest, SecureDtmfVerdict};
 use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Script, Site, Target};
 
 /// Finds a menu or flow by name, with an optional `menu:` or `flow:` prefix. Menus take precedence.

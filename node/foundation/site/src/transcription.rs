@@ -2,7 +2,7 @@
 
 use strowger_model::site::{KeywordSpec, TranscriptionSpec};
 use strowger_model::transcript::Speaker;
-use strowger_model::transcript::text::Phrase;
+use strowger_model::transcript::phrase_match::Phrase;
 use strowger_platform::operator_error::OperatorError;
 
 use super::credential::single_line;

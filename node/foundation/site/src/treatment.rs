@@ -1,7 +1,7 @@
 //! Queue treatment keys: announcements, marketing messages, DTMF options and callbacks.
 
 use strowger_model::ids::QueueName;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{Callback, QueueSpec};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;

@@ -11,7 +11,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
-use super::{carrier, display, secure, sources, tables, typos};
+use super::{carrier, display, encryption, sources, tables, typos};
 use crate::limits;
 
 pub(super) const TRUNK: &[TrunkKey] = &[
@@ -158,7 +158,7 @@ impl SiteReader<'_> {
         let mut spec = self.read_keys(tables::TRUNK, &mut part)?;
         let name = read_name(&mut part, "name")?;
         self.trunk_account(&mut part, &name, &mut spec)?;
-        secure::check_trunk(&part, &spec)?;
+        encryption::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
         self.trunk_rental(&mut part, &name.value)?;
         insert_unique(&mut self.parsed.site.trunks, "trunk", &name, spec)

@@ -10,7 +10,7 @@ use strowger_model::ids::Extension;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 
-use super::{describe, limit, range, typos};
+use super::{call_limits, describe, range, typos};
 
 pub fn warnings(site: &Site) -> Vec<String> {
     let mut lines: Vec<String> = shadowed_extensions(site).into_iter().collect();
@@ -109,7 +109,7 @@ fn unroutable_callbacks(site: &Site) -> Vec<String> {
 /// premium-rate numbers.
 fn missing_country(site: &Site) -> Option<String> {
     let lacks_country = site.numbering.country.is_empty() && !site.routes.is_empty();
-    (lacks_country && limit::custom_rules(site).is_empty()).then(|| {
+    (lacks_country && call_limits::custom_rules(site).is_empty()).then(|| {
         "extensions cannot call numbers starting with +, 00 or 011, but can call all others, \
          including premium-rate numbers: set `country` in [tenant] to allow domestic calls and \
          bar premium-rate numbers"

@@ -154,7 +154,7 @@ pub struct ConversationMessage {
     pub attachments: Vec<MessageAttachment>,
     /// `received`, `set_aside`, `queued`, `sending`, `sent`, `delivered`, `failed` or `unknown`.
     pub status: String,
-    /// Why it was set aside, or why the last attempt failed.
+    /// Why it was quarantined (`set_aside`), or why the last attempt failed.
     pub error: Option<String>,
     /// The sender of an e-mail.
     #[serde(default)]
@@ -384,7 +384,7 @@ pub enum ConversationCommand {
         /// The note for the timeline.
         note: Option<String>,
     },
-    /// Resends a failed or unknown message, or queues a set-aside one for an agent.
+    /// Resends a failed or unknown message, or queues a quarantined (`set_aside`) one for an agent.
     Retry {
         /// The message.
         seq: u32,
@@ -395,7 +395,7 @@ pub enum ConversationCommand {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         replaces: Option<String>,
     },
-    /// Dismisses a failed, unknown or set-aside message.
+    /// Dismisses a failed, unknown or quarantined (`set_aside`) message.
     Dismiss {
         /// The message.
         seq: u32,
@@ -460,7 +460,7 @@ pub struct AgentInbox {
     pub owned: Vec<Conversation>,
 }
 
-/// A set-aside, failed or unknown message.
+/// A quarantined (`set_aside`), failed or unknown message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MessageProblem {
     /// The conversation.

@@ -11,28 +11,30 @@ mod actors;
 mod alarms;
 mod appointments;
 mod blocklist;
+mod business_hours;
 mod ca;
 mod call_control;
+mod call_segments;
 mod campaign_results;
+mod campaigns;
 mod cases;
+mod cdr_pages;
 mod clock;
-mod columns;
 mod conversations;
 mod counted_events;
+mod customer_columns;
 mod customers;
 mod dashboard;
 mod dead_letters;
-mod desk;
-mod desk_lists;
+mod desktop;
+mod desktop_lists;
 mod dialer;
 mod erasures;
-mod explanations;
 mod faxes;
 mod follow_me;
-mod hours;
 mod idempotency;
 mod import_runs;
-mod imports;
+mod import_validation;
 mod jobs;
 mod ladder;
 mod lead_lists;
@@ -43,31 +45,28 @@ mod mailboxes;
 pub mod name_match;
 mod network;
 mod nodes;
-mod operators;
 pub mod ops;
 mod outages;
 mod phones;
-mod planning;
 mod portal;
 mod quality;
-mod queries;
 mod recordings;
 mod records;
 mod replay;
-mod reporting_copies;
+mod reporting_replicas;
 mod restore_hold;
 mod reviews;
-mod routes;
+mod route_tests;
+mod routing_explanations;
 mod search;
 mod secure_dtmf;
 mod segmentation;
-mod segments;
 mod site_edits;
 mod sites;
+mod sql_queries;
 mod statements;
 mod statistics;
 mod targets;
-mod tasks;
 mod training;
 mod transcripts;
 mod transfers;
@@ -75,9 +74,10 @@ mod trunks;
 mod tts;
 mod users;
 mod wording;
+mod workforce_planning;
 
 use serde::{Deserialize, Serialize};
-pub use strowger_types::wire::*;
+pub use strowger_types::api_ids::*;
 use utoipa::ToSchema;
 
 pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, TokenRequest};
@@ -87,25 +87,33 @@ pub use self::appointments::{
     Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit, Station,
 };
 pub use self::blocklist::{BlockedCaller, NewBlock};
+pub use self::business_hours::{Hours, HoursDay, HoursTime};
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
 pub use self::call_control::{
     CallConferenceRequest, CallDataRequest, CallDtmfRequest, CallMonitorRequest, CallParkRequest, CallRecordRequest,
     CallRedirectRequest, CallResult, CallTransferRequest, NewCall,
 };
+pub use self::call_segments::{CallMonitor, Exit, Party, Segment};
 pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
+};
+pub use self::campaigns::{
+    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead, DeskTask,
+    DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
+    TaskUpload, TasksImported,
 };
 pub use self::cases::{
     Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
 };
+pub use self::cdr_pages::{CdrPage, SiteReport, SiteTopic};
 pub use self::clock::{ClusterClock, DateConfirmation};
-pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
     AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem, ConversationBulkResult,
     ConversationCommand, ConversationDraft, ConversationMessage, MailboxImport, MessageAttachment, MessageProblem,
     NewConversation, NewConversationMessage, ReplyDefaults,
 };
 pub use self::counted_events::CountedEvent;
+pub use self::customer_columns::{customer_column, split_values};
 pub use self::customers::{
     ConfirmedField, Customer, CustomerDetails, CustomerImport, CustomerLine, CustomerMerge, CustomerPatch,
     CustomerProfile, CustomerReject, CustomerSync, CustomerUpload, Interaction, MergeConflict, MergeRequest,
@@ -116,27 +124,25 @@ pub use self::dashboard::{
     DashboardStats, DashboardTrend,
 };
 pub use self::dead_letters::DeadLetter;
-pub use self::desk::{
+pub use self::desktop::{
     CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskChoice, DeskClient,
     DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall, DeskMessage, DeskOutcome, DeskOutcomes,
     DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord, DeskScreenPop, DeskScript, DeskStep, DeskToday,
     DeskUnanswered, DeskWrapUp, DueLead, Faq, FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
 };
-pub use self::desk_lists::{
+pub use self::desktop_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistoricalCall, DeskHistory, DeskInteraction, DeskMatch,
     DeskMatches, DeskParticipant,
 };
 pub use self::dialer::{Compliance, Dialer};
 pub use self::erasures::{ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureRequest};
-pub use self::explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
 pub use self::follow_me::FollowMe;
-pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::idempotency::{
     IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER, IDEMPOTENCY_WINDOW_HEADER, IDEMPOTENT_REPLAYED_HEADER,
 };
 pub use self::import_runs::{ImportRun, SkippedRow};
-pub use self::imports::ImportCheck;
+pub use self::import_validation::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
 pub use self::lead_lists::{LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead};
@@ -146,17 +152,10 @@ pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
 pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone};
-pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneRequest, PhonesImported};
-pub use self::planning::{
-    Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift, ShiftImport, ShiftsImported,
-};
 pub use self::portal::{Portal, PortalCall};
 pub use self::quality::{CallAudioQuality, Quality};
-pub use self::queries::{
-    QueryResult, SQL_BYTES_MAX, SavedReport, SavedReportQuery, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable,
-};
 pub use self::recordings::{
     DAMAGED_MS_HEADER, LegalHoldRequest, Recording, RecordingGap, RecordingLink, RecordingReview,
     RecordingReviewRequest,
@@ -166,20 +165,20 @@ pub use self::records::{
     record_warning,
 };
 pub use self::replay::{Replay, ReplayAgent, ReplayContact, ReplayWait};
-pub use self::reporting_copies::{ReportingCopy, ReportingRebuild};
+pub use self::reporting_replicas::{ReportingCopy, ReportingRebuild};
 pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{
     CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext, QualityScores,
     ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary, Scorecard, ScorecardCriterion,
 };
-pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
+pub use self::route_tests::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
+pub use self::routing_explanations::{CallExplanation, EligibleAgent, ExcludedAgent, Explanation};
 pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secure_dtmf::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segmentation::{
     AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment, CustomerSegments, CustomerValue,
     MissingCount, MissingField, SalesFunnel, SegmentMatch, SegmentName, SegmentPreview, SegmentationRun,
 };
-pub use self::segments::{CallMonitor, Exit, Party, Segment};
 pub use self::site_edits::{
     EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
 };
@@ -188,14 +187,12 @@ pub use self::sites::{
     SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SiteChange, SiteUpload, SiteVersion, ffmpeg_command,
     is_prompt_set_file, prompt_set_files,
 };
+pub use self::sql_queries::{
+    QueryResult, SQL_BYTES_MAX, SavedReport, SavedReportQuery, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable,
+};
 pub use self::statements::{Statement, StatementChange, StatementCharge, StatementMetric};
 pub use self::statistics::{CallStats, OutcomeCount, PauseTime, Report, STAT_DEFINITIONS, StatDefinition, WaitBucket};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
-pub use self::tasks::{
-    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead, DeskTask,
-    DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
-    TaskUpload, TasksImported,
-};
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
 pub use self::transfers::{FailedForward, Transfer};
@@ -206,6 +203,9 @@ pub use self::users::{
     User, UserEdit, UserInvitation,
 };
 pub use self::wording::reword;
+pub use self::workforce_planning::{
+    Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift, ShiftImport, ShiftsImported,
+};
 
 /// A call detail record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]

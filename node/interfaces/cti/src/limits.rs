@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_platform::descriptors;
+use strowger_platform::fd_limit;
 
 /// Time allowed for the TLS handshake and login before the connection is closed.
 pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ pub const CSTA_CALL_DATA_BYTES: usize = 48 * 1_024;
 
 /// Connections per node: half for sessions, half for logins in progress.
 pub fn connections() -> usize {
-    descriptors::fd_budget().cti.max(8)
+    fd_limit::fd_budget().cti.max(8)
 }
 
 /// Maximum JSON size of an Originate's call data. Excess variables are dropped, so that the command stays within its

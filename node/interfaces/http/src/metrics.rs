@@ -10,7 +10,7 @@ use std::fmt::{Display, Write};
 use strowger_analytics::statistics::mos::{MosHistogram, SCORE_BOUNDS};
 use strowger_api as api;
 use strowger_cluster::ClusterStats;
-use strowger_cluster::commits::BOUNDS_MS;
+use strowger_cluster::commit_latency::BOUNDS_MS;
 use strowger_model::crm::case_summary::CaseSummaryRow;
 use strowger_model::operations::node_alarm::Severity;
 use strowger_model::statistics::counters::{WAIT_BUCKETS, wait_bucket_bound_ms};

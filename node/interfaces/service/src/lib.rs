@@ -13,7 +13,7 @@ pub mod error;
 pub mod filters;
 pub mod idempotency;
 pub mod limits;
-pub mod named;
+pub mod name_lookup;
 pub mod operations;
 pub mod outbound;
 pub mod pbx;

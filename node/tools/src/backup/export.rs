@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::offline::{AsOf, Replay};
+use strowger_cluster::online_copy::{CopyPosition, RowsWriter};
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::ids::BlobId;
 use strowger_model::ports::{Machine, Table};

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
-use strowger_cluster::copy::{CopyPosition, RowsFile};
+use strowger_cluster::online_copy::{CopyPosition, RowsFile};
 use strowger_model::ports::FEATURE_LEVEL;
 use strowger_platform::operator_error::{OperatorError, code};
 

@@ -13,21 +13,21 @@
 pub mod archiver;
 mod attachments;
 pub mod continuous;
-mod deleted;
-mod erased;
+mod create;
 mod export;
-mod later;
+mod later_state;
 pub mod limits;
 mod manifest;
 pub mod migrate;
+mod offline;
+mod reapply_deletions;
+mod reapply_erasures;
 mod restore;
 mod restored_audio;
 mod rotation;
-mod stopped;
-mod take;
 mod voicemail;
 
+pub use self::create::{BackupOptions, backup};
 pub use self::manifest::{FORMAT, FileHash, Manifest};
 pub(crate) use self::restore::list_dir;
 pub use self::restore::{RestoreOptions, restore};
-pub use self::take::{BackupOptions, backup};

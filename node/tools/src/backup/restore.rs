@@ -1,13 +1,13 @@
 //! `strowgerd restore`: creates the first node of a new cluster from a backup.
 
 mod archive;
-mod missing;
+mod missing_files;
 
 use std::path::{Path, PathBuf};
 
-use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource};
+use strowger_cluster::online_copy::RowsFile;
 use strowger_model::command::codec::encode_command;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ErasureId, NodeId};
@@ -17,16 +17,16 @@ use strowger_platform::alarms::wall;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
 use strowger_state::operations::restore_commands;
 
-use super::later::LaterState;
+use super::later_state::LaterState;
 use super::manifest::Manifest;
 use super::restored_audio::RestoredAudio;
 use super::voicemail::{self, SampleCounts};
-use super::{attachments, continuous, erased, export};
+use super::{attachments, continuous, export, reapply_erasures};
 
 /// The options of `strowgerd restore`.
 #[derive(Clone, Debug, clap::Args)]
@@ -92,8 +92,8 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     let old_key = read_key(options, &rows)?;
-    let losses = missing::in_snapshot(&manifest, from).map_err(failed)?;
-    missing::accept(options, code::BACKUP_DAMAGED, &losses)?;
+    let losses = missing_files::in_snapshot(&manifest, from).map_err(failed)?;
+    missing_files::accept(options, code::BACKUP_DAMAGED, &losses)?;
     let mut later = match options.erased {
         Some(_) => LaterState::after(manifest.position.index),
         None => LaterState::from_sibling_backup(from, &manifest),
@@ -219,7 +219,7 @@ fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[St
         manifest.cluster, manifest.position.index, manifest.taken_at, manifest.rows
     );
     for row in later.erasures.values() {
-        println!("later {}", erased::describe(row));
+        println!("later {}", reapply_erasures::describe(row));
     }
     for deletion in later.deletions.descriptions() {
         println!("later {deletion}");
@@ -344,7 +344,7 @@ fn restore_blobs(manifest: &Manifest, from: &Path, data: &Path) -> std::io::Resu
 
 /// Re-encrypts a secret of the old cluster for the new one.
 fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-    let (tenant, name) = erased::parse_secret_key(key)?;
+    let (tenant, name) = reapply_erasures::parse_secret_key(key)?;
     vault.reseal(old, &tenant, &name, sealed)
 }
 

@@ -38,7 +38,7 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
 
 #[cfg(test)]
 mod tests {
-    use strowger_cluster::copy::CopyPosition;
+    use strowger_cluster::online_copy::CopyPosition;
 
     use super::super::manifest::{FORMAT, FileHash};
     use super::*;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_api::{Agent, AgentInbox, Conversation, ops};
 
-use super::desk::DemoDesk;
+use super::agent_desktop::DemoDesk;
 
 /// The agents' reaction time.
 const INTERVAL: Duration = Duration::from_secs(1);

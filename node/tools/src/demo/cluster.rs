@@ -16,8 +16,8 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_supervisor::task;
 use tokio::time::Instant;
 
+use super::api_client::{DemoClient, DemoClientError};
 use super::directory::{DemoDir, api_address, cluster_address, write_atomic};
-use super::http::{DemoClient, DemoClientError};
 use super::nodes::Nodes;
 use crate::limits;
 

@@ -14,7 +14,7 @@ use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 use strowger_api::{CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload, ops};
 
-use super::http::{DemoClient, DemoClientError};
+use super::api_client::{DemoClient, DemoClientError};
 
 /// The id of the customer with the leaking washing machine in the quickstart.
 pub(super) const ANNA: &str = "1234";

@@ -19,9 +19,9 @@ use strowger_model::statistics::counters::STATS_INTERVAL_MS;
 use strowger_model::time::TimeMs;
 
 use super::activity;
-use super::business::Business;
+use super::api_client::{DemoClient, DemoClientError};
+use super::business_history::Business;
 use super::company::Company;
-use super::http::{DemoClient, DemoClientError};
 use super::reviews::{self, Dialogue};
 
 /// Enough for a forecast's backtest.

@@ -17,27 +17,27 @@
 //! | `desk` | simulated agent desktops: outcomes and cases |
 //! | `chat` | the same agents in web chat and e-mail |
 //! | `operations` | users, an outage, a callback, a fax, an erasure and failed deliveries |
-//! | `servers` | mock IMAP, SMTP and CRM servers |
+//! | `mock_servers` | mock IMAP, SMTP and CRM servers |
 //! | `output` | terminal output and the console |
 
 mod activity;
-mod business;
+mod agent_desktop;
+mod api_client;
+mod business_history;
 mod chat;
 mod cluster;
 mod company;
-mod desk;
 mod directory;
 mod history;
-mod http;
-mod line;
+mod mock_servers;
 mod nodes;
 mod operations;
 mod output;
 mod pstn;
 mod reviews;
-mod servers;
+mod sip_phone;
 mod site;
-mod tone;
+mod tone_sender;
 mod traffic;
 mod visitor;
 
@@ -152,7 +152,7 @@ async fn run_demo(options: &DemoOptions, dir: &DemoDir, nodes: &mut Nodes) -> Re
     if options.fresh {
         dir.clear()?;
     }
-    let _servers = servers::start(&site).await;
+    let _servers = mock_servers::start(&site).await;
     let cluster = DemoCluster::bootstrap(dir, nodes).await?;
     let is_new = !(resumed && site.is_applied(dir));
     if is_new {

@@ -10,8 +10,8 @@ use strowger_api::{AbandonedCaller, MessageProblem, User, ops};
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
-use super::http::{DemoClient, DemoClientError};
-use super::servers::{MISSPELT_ADDRESS, respond_http};
+use super::api_client::{DemoClient, DemoClientError};
+use super::mock_servers::{MISSPELT_ADDRESS, respond_http};
 use super::{output, pstn};
 use crate::limits::REQUEST_TIMEOUT;
 

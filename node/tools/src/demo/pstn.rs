@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::company::{ANNA, Company};
-use super::line::{self, Line, LineSpec, reject_busy};
 use super::output;
+use super::sip_phone::{self, Line, LineSpec, reject_busy};
 use super::site::DemoSite;
 use super::traffic::{PATIENCE, RING_TIME, pick_random, random_duration};
 
@@ -71,7 +71,7 @@ impl SimulatedPstn {
     }
 
     pub(super) async fn run(self) {
-        let opened = line::open_phone(&self.spec(String::new()), 0);
+        let opened = sip_phone::open_phone(&self.spec(String::new()), 0);
         let (phone, mut invites) = match opened {
             Ok(opened) => opened,
             Err(error) => {
@@ -140,7 +140,7 @@ impl SimulatedPstn {
         if number.as_deref() == Some(FAX_LOOPBACK)
             && let Some(server) = self.spec(String::new()).servers.pop()
         {
-            return line::hairpin(&phone.for_user(FAX_LOOPBACK, server), invite, FAX_DID).await;
+            return sip_phone::hairpin(&phone.for_user(FAX_LOOPBACK, server), invite, FAX_DID).await;
         }
         let number = number.filter(|number| self.numbers.contains(number));
         let Some(number) = number else {

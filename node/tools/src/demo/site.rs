@@ -16,8 +16,8 @@ use strowger_model::site::{Script, Target};
 use strowger_platform::operator_error::{Exit, OperatorError, code};
 use strowger_site::{ParsedSite, files, read};
 
+use super::api_client::{DemoClient, DemoClientError};
 use super::directory::{DemoDir, FILES, MARKER, write_atomic};
-use super::http::{DemoClient, DemoClientError};
 use super::{company, reviews};
 
 /// The sample, with the CRM template for appliance makers and the standard reports.

@@ -14,12 +14,12 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::agent_desktop::DemoDesk;
+use super::api_client::DemoClient;
 use super::company::Company;
-use super::desk::DemoDesk;
-use super::http::DemoClient;
-use super::line::{Line, LineSpec, Outcome};
 use super::output;
 use super::pstn::SimulatedPstn;
+use super::sip_phone::{Line, LineSpec, Outcome};
 use super::site::DemoSite;
 
 /// Extensions that the simulated phones use, if the site has them.

@@ -11,9 +11,9 @@ use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
 use strowger_model::cluster::host::DiskStatus;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::ownership::Owner;
-use strowger_platform::{clock_offset, descriptors, networks};
+use strowger_platform::{clock_offset, fd_limit, networks};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
@@ -178,7 +178,7 @@ fn check_open_files(unit: Option<&str>) -> Check {
         return Check::new(Outcome::Passed, format!("the service's limit is {limit}"));
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
-    if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::LIMIT_RECOMMENDED) {
+    if usize::try_from(hard).is_ok_and(|hard| hard < fd_limit::LIMIT_RECOMMENDED) {
         let detail = format!("only {hard}; see `ulimit -Hn`");
         return Check::new(Outcome::Warning, detail);
     }
@@ -209,7 +209,7 @@ mod tests {
         let capabilities = setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
         assert!(capabilities.contains("CAP_NET_ADMIN") && capabilities.contains("CAP_NET_RAW"));
         let limit = setting(unit, "LimitNOFILE").and_then(|limit| limit.parse().ok());
-        assert!(limit.is_some_and(|limit: usize| limit >= descriptors::LIMIT_RECOMMENDED));
+        assert!(limit.is_some_and(|limit: usize| limit >= fd_limit::LIMIT_RECOMMENDED));
         assert_eq!(setting(unit, "Limit"), None);
     }
 

@@ -17,8 +17,8 @@ use strowger_cluster::identity::Identity;
 use strowger_model::cluster::zone;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::ownership::Owner;
 
 const UNIT: &str = "/usr/lib/systemd/system/strowgerd.service";
 /// Exists where systemd runs (sd_booted(3)).

@@ -3,7 +3,6 @@
 //! The leg makes the decisions; the worker does the I/O. Nothing here blocks, or allocates for an in-order packet.
 
 mod amd;
-mod credit;
 mod delivery;
 mod digits;
 mod dtmf_fallback;
@@ -12,8 +11,9 @@ mod fax;
 mod keepalive;
 mod modem;
 mod offload;
-mod report;
 mod ringback;
+mod rtcp_reports;
+mod send_credit;
 mod srtp;
 mod webrtc;
 
@@ -25,12 +25,11 @@ use std::time::{Duration, Instant};
 
 use strowger_types::srtp::Rollover;
 
-use self::credit::SendCredit;
 use self::digits::{EventStart, FeatureCodeGuard, InbandDtmf};
 use self::dtx::{DtxTracker, PacketContent};
 use self::offload::KernelOffload;
 pub(crate) use self::offload::OffloadPacket;
-use crate::clock::{self, RtpClock};
+use self::send_credit::SendCredit;
 use crate::codec::{self, Decoder, Encoder};
 use crate::continuity::Continuity;
 use crate::dtmf::{DigitReceiver, DigitSender};
@@ -45,11 +44,12 @@ use crate::noise::NoiseGenerator;
 use crate::outgoing::{OutgoingStream, RelayedPacket, RtpPosition};
 use crate::player::Player;
 use crate::ports::PortLease;
-use crate::receive::ReceptionStats;
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
+use crate::reception_stats::ReceptionStats;
 use crate::reorder::ReorderBuffer;
 use crate::rtcp::{NtpClock, RemoteReports};
 use crate::rtp::{Header, Packet};
+use crate::rtp_clock::{self, RtpClock};
 use crate::sequence;
 use crate::socket::{RtpSockets, SendBatch};
 use crate::srtp::SrtpSession;
@@ -523,7 +523,7 @@ impl Leg {
             }
             ReceivedPacket::Event(clock_rate, packet) => {
                 let length = codec::copy_payload(packet.payload, body);
-                clock::convert_event(body, *clock_rate, media.dtmf_clock_rate);
+                rtp_clock::convert_event(body, *clock_rate, media.dtmf_clock_rate);
                 length
             }
             ReceivedPacket::Fax(bytes) => codec::copy_payload(bytes, body),
@@ -654,7 +654,7 @@ impl Leg {
     }
 
     fn rate_ratio(&self) -> u32 {
-        self.media.map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
+        self.media.map_or(1, |media| rtp_clock::rate_ratio(media.codec.clock_rate()))
     }
 
     fn count_sent(&mut self, sent: bool, bytes: usize, sink: &mut LegEventSink) {

@@ -19,15 +19,15 @@
 //! | `load` | CPU load and admission control |
 //! | `ports` | port pools per local address |
 //! | `sequence` | initial sequence numbers of outgoing streams |
-//! | `worker`, `schedule` | the worker loop, and the 5 ms grid for generated frames |
-//! | `leg` | per-leg state: `latching`, `receive`, `outgoing`, `dtmf`, `inband_dtmf`, `player`, `rtcp` |
-//! | `received` | a received packet being forwarded to other legs |
+//! | `worker`, `timer_wheel` | the worker loop, and the 5 ms grid for generated frames |
+//! | `leg` | per-leg state: `latching`, `reception_stats`, `outgoing`, `dtmf`, `inband_dtmf`, `player`, `rtcp` |
+//! | `received_packet` | a received packet being forwarded to other legs |
 //! | `mix`, `ring`, `jitter` | mixer, per-leg audio rings and jitter buffer |
 //! | `reorder`, `concealment` | packet reordering and loss concealment |
 //! | `track`, `transit` | placement of recorded audio by RTP timestamp |
 //! | `noise` | comfort noise during silence suppression |
 //! | [`recorder`] | two-channel recording, in 1.4-second chunks |
-//! | `rtp`, `clock`, `continuity` | wire format, timestamps and stream restarts |
+//! | `rtp`, `rtp_clock`, `continuity` | wire format, timestamps and stream restarts |
 //! | [`srtp`] | packet encryption |
 //! | [`webrtc`] | ICE and DTLS for browsers |
 //! | `codec` | `g711`, `g722`, `opus`, and the `half_band` resampler for G.722 |
@@ -41,7 +41,6 @@
 
 pub mod amd;
 pub mod clip;
-mod clock;
 mod codec;
 mod command;
 mod concealment;
@@ -71,20 +70,21 @@ mod opus;
 mod outgoing;
 mod player;
 mod ports;
-mod receive;
-mod received;
+mod received_packet;
+mod reception_stats;
 pub mod recorder;
 mod reorder;
 mod resample;
 mod ring;
 mod rtcp;
 mod rtp;
-mod schedule;
+mod rtp_clock;
 pub mod sequence;
 pub mod simulated;
 mod socket;
 pub mod srtp;
 pub mod stream;
+mod timer_wheel;
 pub mod tone;
 mod tone_zone;
 mod track;

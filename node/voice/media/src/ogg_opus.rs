@@ -9,10 +9,10 @@ use ::ogg::{OggReadError, PacketReader, PacketWriteEndInfo, PacketWriter};
 use ::opus::{Application, Bitrate, Channels, Decoder, Encoder};
 
 use crate::clip::SAMPLE_RATE;
-use crate::clock;
 use crate::decode::{ClipError, check_length, corrupt_error};
 use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
+use crate::rtp_clock;
 
 /// The clock rate of granule positions.
 const CLOCK_RATE: u32 = 48_000;
@@ -61,7 +61,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
         pcm.extend_from_slice(frame.get(..count).unwrap_or_default());
         check_length(pcm.len(), SAMPLE_RATE)?;
     }
-    let end = end / u64::from(clock::rate_ratio(CLOCK_RATE));
+    let end = end / u64::from(rtp_clock::rate_ratio(CLOCK_RATE));
     // The last granule position includes the pre-skip, so trim the end first (RFC 7845 §4).
     pcm.truncate(usize::try_from(end).unwrap_or(usize::MAX));
     pcm.drain(..pre_skip.min(pcm.len()));
@@ -94,7 +94,7 @@ fn parse_header(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if !(1..=2).contains(&byte(9)) || byte(18) != 0 {
         return Err(unsupported("channels", 9));
     }
-    let pre_skip = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / clock::rate_ratio(CLOCK_RATE);
+    let pre_skip = u32::from(u16::from_le_bytes([byte(10), byte(11)])) / rtp_clock::rate_ratio(CLOCK_RATE);
     let gain = i32::from(i16::from_le_bytes([byte(16), byte(17)]));
     let decoder = Decoder::new(SAMPLE_RATE, Channels::Mono).and_then(|mut decoder| {
         decoder.set_gain(gain)?;
@@ -127,7 +127,7 @@ struct Pages {
 impl Pages {
     /// Adds a packet that ends at `samples`, counted at 8 kHz.
     fn add(&mut self, packet: Vec<u8>, end: PacketWriteEndInfo, samples: u64) -> io::Result<()> {
-        let position = samples * u64::from(clock::rate_ratio(CLOCK_RATE));
+        let position = samples * u64::from(rtp_clock::rate_ratio(CLOCK_RATE));
         self.writer.write_packet(packet, self.serial, end, position)
     }
 }
@@ -137,7 +137,7 @@ impl OpusWriter {
     pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
         let (encoder, pre_skip) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages { writer: PacketWriter::new(Vec::new()), serial };
-        let skipped = u16::try_from(pre_skip * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
+        let skipped = u16::try_from(pre_skip * rtp_clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
         let mut head = b"OpusHead\x01\x02".to_vec();
         head.extend(skipped.to_le_bytes());
         head.extend(SAMPLE_RATE.to_le_bytes());

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use crate::limits;
-use crate::received::{Arrival, OwnedPacket, ReceivedPacket};
+use crate::received_packet::{Arrival, OwnedPacket, ReceivedPacket};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReorderVerdict {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::clip::SAMPLE_RATE;
-use crate::received::Arrival;
+use crate::received_packet::Arrival;
 
 /// Samples in a mixing ring. The writer leads the current time, and a late reader trails it, by less than half of this.
 const LENGTH: usize = 8_192;

@@ -14,7 +14,7 @@ use crate::concealment::{RingWriter, is_quiet};
 use crate::jitter::JitterBuffer;
 use crate::limits;
 use crate::noise::NoiseParams;
-use crate::received::{Arrival, ReceivedPacket};
+use crate::received_packet::{Arrival, ReceivedPacket};
 use crate::reorder::{ReorderBuffer, ReorderVerdict};
 use crate::ring::AudioRing;
 use crate::rtp::Packet;

@@ -24,8 +24,8 @@ use crate::limits;
 use crate::load::LoadMeter;
 use crate::player::Player;
 use crate::rtcp::NtpClock;
-use crate::schedule::TimerWheel;
 use crate::socket::{Poller, ReceiveBatch, SendBatch, Waker};
+use crate::timer_wheel::TimerWheel;
 use crate::types::{EngineConfig, LegKey};
 
 /// The poll token of the waker; legs have `slot * 2`, plus one for RTCP.

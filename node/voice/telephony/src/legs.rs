@@ -9,7 +9,6 @@ mod caller_probes;
 mod codec_upgrade;
 mod connected_party;
 mod continued_invite;
-mod declined;
 pub(super) mod dtmf;
 mod early_media;
 mod events;
@@ -37,6 +36,7 @@ pub(super) mod srtp;
 mod tcp_fallback;
 mod teardown;
 mod tts;
+mod unresponsive_forks;
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -51,9 +51,9 @@ use strowger_media::{Engine, PlayToken, Ringback};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::ids::{BlobId, CallId, LegId, TenantId, TenantKey, TrunkName};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::recording::RecordedLegs;
 use strowger_model::site::Site;
@@ -89,7 +89,7 @@ use crate::failover::checkpoint::{Checkpoint, StoredInvite};
 use crate::security::extension_limits::{RtpPortPermit, UnackedPermit};
 use crate::security::guests::{GuestPermit, GuestRejection};
 use crate::signalling::admission::CallPermits;
-use crate::signalling::late_notice::{self, LateNotice};
+use crate::signalling::late_answer::{self, LateNotice};
 
 #[derive(Default)]
 pub struct LegTable {
@@ -696,7 +696,7 @@ impl Legs for NodeLegs {
         if cause == Cause::GUEST_TIMEOUT {
             self.shared.guests.count_rejection(GuestRejection::NoMedia);
         }
-        if late_notice::play_before_hangup(&self.shared, leg, cause) {
+        if late_answer::play_before_hangup(&self.shared, leg, cause) {
             return self.force_end_after_timeout(leg);
         }
         let leg_state =

@@ -21,7 +21,7 @@ pub mod trunk;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use strowger_actors::arrivals::ArrivalLimiter;
+use strowger_actors::arrival_limiter::ArrivalLimiter;
 use strowger_actors::call::CallContext;
 use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::call_registry::CallRegistry;
@@ -65,7 +65,7 @@ use crate::failover::{interface, membership, orphaned_legs, peer_relay};
 use crate::registrar::{displaced, ignored_challenge, mass_expiry, unknown_extension};
 use crate::security::{bans, extension_limits, failed_logins, guests, return_routability};
 use crate::signalling::leg_events;
-use crate::trunk::{dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source};
+use crate::trunk::{dns, missing_ack, registration, rejection_alarms, return_route, tls, unknown_did, unknown_source};
 
 /// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
 pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
@@ -142,9 +142,9 @@ pub struct Shared {
     /// Answered trunk calls whose ACK never arrived.
     pub missing_acks: missing_ack::MissingAckMonitor,
     /// Network routes to carriers that are due for a check.
-    pub routes: route_check::RouteMonitor,
+    pub routes: return_route::RouteMonitor,
     /// Rejected calls to and from carriers.
-    pub rejections: rejections::Rejections,
+    pub rejections: rejection_alarms::Rejections,
     /// Inbound calls to unknown DIDs.
     pub unknown_dids: unknown_did::UnknownDids,
     /// Calls without credentials from addresses that match no trunk.
@@ -310,8 +310,8 @@ impl Telephony {
                 guests: guests::GuestLimits::new(port_pairs, pairs_max),
                 routability_key: return_routability::RoutabilityKey::default(),
                 missing_acks: missing_ack::MissingAckMonitor::default(),
-                routes: route_check::RouteMonitor::default(),
-                rejections: rejections::Rejections::default(),
+                routes: return_route::RouteMonitor::default(),
+                rejections: rejection_alarms::Rejections::default(),
                 unknown_dids: unknown_did::UnknownDids::default(),
                 unknown_sources: unknown_source::UnknownSources::default(),
                 mass_expiry: mass_expiry::MassExpiryMonitor::default(),

@@ -9,7 +9,7 @@ use crate::audio::{no_audio_alarm, overload, playback, quality, rtp_timeout};
 use crate::failover::{address_probes, addresses, host_status, orphaned_legs, reset_filter, routed};
 use crate::presence::blf_mwi;
 use crate::security::{bans, failed_logins, known_peers};
-use crate::trunk::{dns, rejections, route_check};
+use crate::trunk::{dns, rejection_alarms, return_route};
 use crate::{Shared, legs};
 
 impl Shared {
@@ -64,9 +64,9 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn("media-load", overload::run);
     shared.spawn("call-quality", quality::run);
     shared.spawn("address-probes", address_probes::run);
-    shared.spawn("route-checks", route_check::run);
+    shared.spawn("route-checks", return_route::run);
     shared.spawn("one-way-audio", no_audio_alarm::run);
-    shared.spawn("call-rejections", rejections::run);
+    shared.spawn("call-rejections", rejection_alarms::run);
     shared.spawn("known-peers", known_peers::run);
     shared.spawn("failed-logins", failed_logins::run_reporter);
     shared.spawn("address-retry", addresses::recheck_barred);

@@ -14,7 +14,7 @@ use strowger_tests::deb_package::DebPackage;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::network::Network;
 use strowger_tests::poll::eventually;
-use strowger_tests::usage;
+use strowger_tests::resource_usage;
 
 use crate::workload::includes;
 use crate::{REGISTRATIONS, extension, write_users};
@@ -125,9 +125,9 @@ impl Server {
         let processes = self.processes();
         let mut reading = Reading {
             at: Instant::now(),
-            cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
-            machine_cpu_ms: usage::machine_cpu_ms(),
-            memory_mib: processes.iter().map(usage::proportional_mib).sum(),
+            cpu_ms: processes.iter().map(resource_usage::cpu_ms).sum(),
+            machine_cpu_ms: resource_usage::machine_cpu_ms(),
+            memory_mib: processes.iter().map(resource_usage::proportional_mib).sum(),
             switches: None,
             syncs: f64::NAN,
             allocations: f64::NAN,
@@ -137,7 +137,7 @@ impl Server {
         {
             let sum =
                 |counter: &dyn Fn(u64) -> Option<f64>| (1..=3).map(counter).sum::<Option<f64>>().unwrap_or(f64::NAN);
-            reading.switches = Some(processes.iter().flat_map(usage::context_switches).collect());
+            reading.switches = Some(processes.iter().flat_map(resource_usage::context_switches).collect());
             reading.syncs = sum(&|node| cluster.api(node).metric("strowger_raft_syncs_total", &[]));
             reading.allocations = sum(&|node| allocations(cluster, node));
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use strowger_tests::bench::{BenchMetric, Guarded, Load, median, percentile, ratio, record};
+use strowger_tests::bench::{BenchMetric, Load, MetricValue, median, percentile, ratio, record};
 
 use super::server::Subject;
 use super::{CONCURRENCY, Cost, RELAYED_CALLS, STEADY_S, Workload};
@@ -43,7 +43,7 @@ impl Column {
         median(&self.costs(workload).map(extract).collect::<Vec<_>>())
     }
 
-    fn value(&self, workload: Workload, metric: Metric) -> Guarded {
+    fn value(&self, workload: Workload, metric: Metric) -> MetricValue {
         let costs = self.costs(workload);
         let extract: fn(&Cost) -> f64 = match metric {
             Metric::Cpu if workload == Workload::Relay => |cost| cost.usage.cpu_ms / 10.0,
@@ -64,7 +64,7 @@ impl Column {
         self.median(workload, extract).into()
     }
 
-    fn ratio_to(&self, peer: &Self, workload: Workload, metric: Metric) -> Guarded {
+    fn ratio_to(&self, peer: &Self, workload: Workload, metric: Metric) -> MetricValue {
         let load = match workload {
             Workload::Register | Workload::Saturation => Load::Saturation,
             Workload::Steady(_) | Workload::Relay => Load::Fixed {
@@ -101,7 +101,7 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
         let mut title = title(workload);
         for (name, metric) in metrics(workload) {
             let value = ours.value(workload, metric);
-            if value == Guarded::Undefined {
+            if value == MetricValue::Undefined {
                 continue;
             }
             let _ = write!(text, "| {} | {name} | {} |", std::mem::take(&mut title), rounded(value));
@@ -184,17 +184,17 @@ fn cell(ours: &Column, other: &Column, workload: Workload, metric: Metric) -> St
     let value = rounded(other.value(workload, metric));
     match ours.ratio_to(other, workload, metric) {
         _ if matches!(metric, Metric::Failed | Metric::Utilisation) => value,
-        Guarded::Value(ratio) if (ratio > 1.0) != (metric == Metric::Rate) => {
+        MetricValue::Value(ratio) if (ratio > 1.0) != (metric == Metric::Rate) => {
             format!("{value} (**{ratio:.2}**)")
         }
-        Guarded::Value(ratio) => format!("{value} ({ratio:.2})"),
-        Guarded::Saturated => format!("{value} (saturated)"),
-        Guarded::TooFewSamples(_) | Guarded::Undefined => value,
+        MetricValue::Value(ratio) => format!("{value} ({ratio:.2})"),
+        MetricValue::Saturated => format!("{value} (saturated)"),
+        MetricValue::TooFewSamples(_) | MetricValue::Undefined => value,
     }
 }
 
 /// About three significant digits.
-fn rounded(result: Guarded) -> String {
+fn rounded(result: MetricValue) -> String {
     let decimals = match result.value().unwrap_or_default() {
         value if value >= 100.0 || value.fract() == 0.0 => 0,
         10.0.. => 1,

@@ -1,6 +1,6 @@
 //! Frozen encodings: the formats of the logs, rows and messages of running clusters.
 //!
-//! A type is described by deserializing synthetic values of it (see `explore`): every field and variant with its type,
+//! A type is described by deserializing synthetic values of it (see `explorer`): every field and variant with its type,
 //! recursively, and the bytes of one sample per variant. The descriptions are checked in as one listing per feature
 //! level. The rules for any record that a released version may have written:
 //!
@@ -11,14 +11,14 @@
 //!
 //! This does not check the meaning of values, nor which version may write them.
 
-mod explore;
+mod explorer;
 pub mod releases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use explore::Trace;
-pub use explore::stored_name;
+use explorer::Trace;
+pub use explorer::stored_name;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

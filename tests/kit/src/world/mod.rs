@@ -4,8 +4,8 @@
 //! Every proposal goes through the wire encoding, every entry is logged for replay, and state invariants are checked
 //! after each entry.
 
-pub mod observed;
-pub mod reference;
+pub mod observations;
+pub mod reference_dispatcher;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -24,17 +24,17 @@ use strowger_model::command::{
 };
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
-use strowger_model::ivr::speech::Announcement;
+use strowger_model::ivr::announcement::Announcement;
 use strowger_model::operations::event::EventRow;
 use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
 use strowger_model::site::Site;
-use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::counted_event::OutcomeCounters;
 use strowger_model::statistics::counters::{StatsCounters, Subject, interval_start_from_key, stats_key};
 use strowger_state::{State, Wake};
 
-pub use self::observed::*;
-use self::reference::Snapshot;
+pub use self::observations::*;
+use self::reference_dispatcher::Snapshot;
 use crate::rows::Replica;
 pub use crate::site::*;
 

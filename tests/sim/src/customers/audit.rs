@@ -160,7 +160,7 @@ impl<'w> Audit<'w> {
         super::leads::check_lists(&self.tasks, self.state).map_err(|reason| ("task-lists", reason))?;
         self.check_cases().map_err(|reason| ("cases", reason))?;
         super::case_actions::check(self.disk, &self.cases).map_err(|reason| ("case-actions", reason))?;
-        super::service::check(self.disk, &self.cases).map_err(|reason| ("appointments", reason))?;
+        super::appointments::check(self.disk, &self.cases).map_err(|reason| ("appointments", reason))?;
         self.check_case_summaries().map_err(|reason| ("case-summaries", reason))?;
         self.check_segmentation().map_err(|reason| ("segmentation", reason))?;
         if is_final {

@@ -7,7 +7,7 @@ use strowger_model::ports::Table;
 use strowger_model::site::Site;
 
 use super::audit::read_table;
-use super::{site, work};
+use super::{agent_actions, site};
 use crate::disk::Disk;
 use crate::world::World;
 
@@ -47,7 +47,7 @@ pub fn work(world: &mut World, node: u64) -> Option<Command> {
         1 => JobChange::Record(JobStatus::new(job, JobState::Retrying, "503")),
         2 => JobChange::Record(JobStatus::new(job, JobState::Unknown, "timeout")),
         _ => {
-            return Some(work::crm_command(CrmChange::CaseJob(run.queue(), job.item, Default::default())));
+            return Some(agent_actions::crm_command(CrmChange::CaseJob(run.queue(), job.item, Default::default())));
         }
     };
     Some(Command::Jobs(run.queue(), change))

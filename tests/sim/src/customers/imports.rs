@@ -3,7 +3,7 @@
 use strowger_model::command::CrmChange;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::history::versions;
-use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
+use strowger_model::crm::undo_journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_model::crm::{Customer, HistorySubject, Profile, Version, VersionContent, WrittenBy, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::outbound::task::OptOut;
@@ -11,7 +11,7 @@ use strowger_model::ports::{RowsRead, Table};
 
 use super::audit::read_table;
 use super::oracle::Oracle;
-use super::{site, work};
+use super::{agent_actions, site};
 use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
@@ -48,7 +48,7 @@ pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
         .chain(FIRST_BOGUS_CUSTOMER..FIRST_BOGUS_CUSTOMER + bogus_count)
         .map(|n| Profile { tags: [import.clone()].into(), ..site::profile(n) });
     let flagged = site::number(FIRST_BOGUS_CUSTOMER + world.rng.range(0, 99));
-    Some(CrmChange::ImportWithDnc(Box::new(work::single_batch(&import, rows.collect())), vec![flagged]))
+    Some(CrmChange::ImportWithDnc(Box::new(agent_actions::single_batch(&import, rows.collect())), vec![flagged]))
 }
 
 /// An undo leaves only the changes that it lists as skipped, overwrites no later edit, and deletes no real customer.

@@ -4,14 +4,16 @@
 //! | file | purpose |
 //! |---|---|
 //! | `site` | the CRM part of the site |
-//! | `work` | agents' CRM actions |
+//! | `agent_actions` | agents' CRM actions |
 //! | `imports` | mistaken imports and their undo |
 //! | `leads` | lead lists, and the check for forbidden calls |
-//! | `service` | appointments and required fields |
+//! | `appointments` | appointments and required fields |
 //! | `segmentation` | the re-segmentation job, as in the daemon |
 //! | `oracle` | tracks committed commands and checks each campaign call |
 //! | `audit` | cross-checks all customer rows |
 
+pub mod agent_actions;
+pub mod appointments;
 mod attribution;
 pub mod audit;
 pub mod case_actions;
@@ -19,6 +21,4 @@ pub mod imports;
 pub mod leads;
 pub mod oracle;
 pub mod segmentation;
-pub mod service;
 pub mod site;
-pub mod work;

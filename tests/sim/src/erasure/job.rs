@@ -12,7 +12,7 @@ use strowger_model::ports::{RowsRead, Table};
 use strowger_state::State;
 use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 
-use crate::customers::work::crm_command;
+use crate::customers::agent_actions::crm_command;
 use crate::disk::Disk;
 use crate::node::NodeHandle;
 use crate::world::World;

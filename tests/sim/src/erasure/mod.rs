@@ -13,8 +13,8 @@ use strowger_model::security::access::Author;
 use strowger_state::State;
 
 use self::markers::Markers;
+use crate::customers::agent_actions::crm_command;
 use crate::customers::site;
-use crate::customers::work::crm_command;
 use crate::world::{Event, Sim, World};
 
 /// The longest interval between two requests, ms.

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::super::calls::{CallState, Retransmit};
-use super::super::link::Link;
 use super::super::message::{Message, fax_sdp, response_to};
+use super::super::transport::Link;
 use super::Core;
 use crate::rtp::{Audio, RtpPump};
 

@@ -4,21 +4,21 @@
 //!
 //! | Section | Covered in |
 //! |---|---|
-//! | 2.1 Call Hold, 2.3 Music on Hold | `services` (one side and both sides) |
-//! | 2.2 Consultation Hold | `services` |
+//! | 2.1 Call Hold, 2.3 Music on Hold | `supplementary_services` (one side and both sides) |
+//! | 2.2 Consultation Hold | `supplementary_services` |
 //! | 2.4 Transfer - Unattended | `transfers`, `failed_transfers`; real phones: `pbx::transfer`, `softphones` |
 //! | 2.5 Transfer - Attended | `transfers`, `failed_transfers`; real phones: `softphones`; single line: `consultation`; ended call: `pbx::attended_transfer` |
 //! | 2.6 Transfer - Instant Messaging | Not covered: the PBX has no instant messaging |
-//! | 2.7 Call Forwarding Unconditional | `services`, configured on the PBX and on the phone |
-//! | 2.8 Busy, 2.9 No Answer | `services`; one call at a time: `pbx::forwarding` |
+//! | 2.7 Call Forwarding Unconditional | `supplementary_services`, configured on the PBX and on the phone |
+//! | 2.8 Busy, 2.9 No Answer | `supplementary_services`; one call at a time: `pbx::forwarding` |
 //! | 2.10, 2.11 3-Way Conference | Phones mix locally; PBX mixing: `multi_party` |
-//! | 2.12 Find-Me | Ring groups: `services` (sequential), `transfers` (simultaneous) |
-//! | 2.13 Incoming Call Screening | Not per caller; do not disturb: `services` |
-//! | 2.14 Outgoing Call Screening | `services` |
+//! | 2.12 Find-Me | Ring groups: `supplementary_services` (sequential), `transfers` (simultaneous) |
+//! | 2.13 Incoming Call Screening | Not per caller; do not disturb: `supplementary_services` |
+//! | 2.14 Outgoing Call Screening | `supplementary_services` |
 //! | 2.15 Call Park | `transfers`; park by command and timeout recall: `pbx::attended_transfer` |
-//! | 2.16 Call Pickup | `services`; group pickup: `pbx::attended_transfer`; BLF pickup: `pbx::blf` |
-//! | 2.17 Automatic Redial | `services`: the phone is notified when the call ends |
-//! | 2.18 Click to Dial | `services` |
+//! | 2.16 Call Pickup | `supplementary_services`; group pickup: `pbx::attended_transfer`; BLF pickup: `pbx::blf` |
+//! | 2.17 Automatic Redial | `supplementary_services`: the phone is notified when the call ends |
+//! | 2.18 Click to Dial | `supplementary_services` |
 //!
 //! Coverage of the RFC 3665 examples:
 //!
@@ -31,7 +31,7 @@
 //! | 3.3 Multiple Proxy Authentication | `trunk::carrier_interop`: both the phone and the PBX are challenged |
 //! | 3.4 Proxy Failure | `failover`; carrier failure: `trunk::srv` |
 //! | 3.5 Through a SIP ALG | `failover::floating_addresses`: behind a NAT |
-//! | 3.6 Redirect, with SDP in ACK | `services` (302), `basic` (SDP in ACK) |
+//! | 3.6 Redirect, with SDP in ACK | `supplementary_services` (302), `basic` (SDP in ACK) |
 //! | 3.7 re-INVITE (IP Address Change) | `basic` |
 //! | 3.8 No Answer, and CANCEL | `basic`, including a 200 that crosses the CANCEL |
 //! | 3.9 Busy | `basic` |
@@ -45,9 +45,9 @@ mod failed_transfers;
 mod fixture;
 mod multi_party;
 mod recording;
-mod services;
 mod site;
 mod softphones;
+mod supplementary_services;
 mod transfers;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -103,7 +103,7 @@ fn all_call_flows_pass_on_one_cluster() {
     let flows = [
         failed_transfers::flows(),
         basic::flows(),
-        services::flows(),
+        supplementary_services::flows(),
         consultation::flows(),
         multi_party::flows(),
         recording::flows(),

@@ -4,7 +4,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-const ROAMER_HZ: u32 = 440;
+const ROAMING_PHONE_HZ: u32 = 440;
 const DESK_HZ: u32 = 880;
 
 /// The only request that the phone sends after its move.
@@ -17,7 +17,7 @@ enum Signal {
 
 struct MovedCall {
     case: String,
-    roamer: Call,
+    roaming_call: Call,
     desk: Call,
     mobile: Phone,
     _desk_phone: Phone,
@@ -29,7 +29,7 @@ impl MovedCall {
             let user = (first + u16::from(index)).to_string();
             Phone::new([127, 0, network, 10 + index].into(), &user, &cluster.password(&user), tone_hz)
         };
-        let (wifi, mobile) = (phone(1, 1003, ROAMER_HZ), phone(2, 1003, ROAMER_HZ));
+        let (wifi, mobile) = (phone(1, 1003, ROAMING_PHONE_HZ), phone(2, 1003, ROAMING_PHONE_HZ));
         let desk_phone = phone(3, 1013, DESK_HZ);
         // The callee registers on a node other than the call's owner, so its requests are relayed.
         let register = |phone: &Phone, is_caller: bool, cseq: &str| {
@@ -43,32 +43,32 @@ impl MovedCall {
         let outgoing = from.call(cluster.service(0), to.user());
         let incoming = to.incoming(0, DEADLINE).expect("it rings");
         incoming.answer();
-        let (roamer, desk) = if is_caller { (outgoing, incoming) } else { (incoming, outgoing) };
+        let (roaming_call, desk) = if is_caller { (outgoing, incoming) } else { (incoming, outgoing) };
         let case = format!("{signal:?}, caller: {is_caller}");
-        assert_audio(&roamer, &desk, &case);
-        let roamer = roamer.roam_to(&mobile);
+        assert_audio(&roaming_call, &desk, &case);
+        let roaming_call = roaming_call.roam_to(&mobile);
         drop(wifi);
         let status = match signal {
-            Signal::Reinvite => roamer.resume(),
-            Signal::Update => roamer.update(),
+            Signal::Reinvite => roaming_call.resume(),
+            Signal::Update => roaming_call.update(),
             Signal::Register => register(&mobile, is_caller, "3 REGISTER"),
         };
         assert_eq!(status, Some(200), "{case}");
-        assert_audio(&roamer, &desk, &case);
-        Self { case, roamer, desk, mobile, _desk_phone: desk_phone }
+        assert_audio(&roaming_call, &desk, &case);
+        Self { case, roaming_call, desk, mobile, _desk_phone: desk_phone }
     }
 
     fn assert_bye_arrives(&self) {
         self.desk.hang_up();
-        assert!(self.roamer.ended(DEADLINE).is_some_and(|view| view.ended_by_peer), "{}", self.case);
+        assert!(self.roaming_call.ended(DEADLINE).is_some_and(|view| view.ended_by_peer), "{}", self.case);
     }
 }
 
-fn assert_audio(roamer: &Call, desk: &Call, case: &str) {
-    roamer.audio().clear_samples();
+fn assert_audio(roaming_call: &Call, desk: &Call, case: &str) {
+    roaming_call.audio().clear_samples();
     desk.audio().clear_samples();
     eventually(DEADLINE, &format!("two-way audio: {case}"), || {
-        (roamer.audio().detects_tone(DESK_HZ) && desk.audio().detects_tone(ROAMER_HZ)).then_some(())
+        (roaming_call.audio().detects_tone(DESK_HZ) && desk.audio().detects_tone(ROAMING_PHONE_HZ)).then_some(())
     });
 }
 
@@ -87,14 +87,14 @@ fn audio_probes_and_bye_follow_a_phone_to_its_new_address() {
         threads.into_iter().map(|thread| thread.join().expect("the call moves")).collect()
     });
     let held = calls.remove(0);
-    assert_eq!(held.roamer.hold(), Some(200));
+    assert_eq!(held.roaming_call.hold(), Some(200));
     eventually(DEADLINE, "the holding phone is probed at its new address", || {
         (held.mobile.options_count() > 0).then_some(())
     });
     held.assert_bye_arrives();
     cluster.kill(cluster.holder(cluster.service(0)));
     for call in &calls {
-        assert_audio(&call.roamer, &call.desk, &call.case);
+        assert_audio(&call.roaming_call, &call.desk, &call.case);
         call.assert_bye_arrives();
     }
 }

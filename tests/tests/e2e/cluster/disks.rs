@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::cluster::damage::{data_dir, entries, flip_bit, open};
+use crate::cluster::corruption::{data_dir, entries, flip_bit, open};
 use serde_json::{Value, json};
 use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;

@@ -27,7 +27,7 @@ fn tamper(store: &Path) {
     let entered = found.expect("the stats have an `entered` field") + name.len();
     assert_eq!(value[entered], 1, "one caller so far");
     value[entered] += 1;
-    crate::cluster::damage::forge(&db, "state", &key, &value);
+    crate::cluster::corruption::forge(&db, "state", &key, &value);
 }
 
 fn call_queue(cluster: &Cluster, caller: &Phone, service: usize) {

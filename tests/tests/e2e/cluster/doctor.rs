@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::cluster::damage::{data_dir, entries, flip_bit, keys, open};
+use crate::cluster::corruption::{data_dir, entries, flip_bit, keys, open};
 use serde_json::Value;
 use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;

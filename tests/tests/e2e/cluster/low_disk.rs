@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::binaries;
 use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
-use strowger_tests::netns_cluster::machine::Disk;
+use strowger_tests::netns_cluster::host_faults::Disk;
 use strowger_tests::network::Network;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};

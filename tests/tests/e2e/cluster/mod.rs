@@ -2,8 +2,8 @@
 
 mod builds;
 mod ca_rotation;
-mod clock_leap;
-pub(crate) mod damage;
+mod clock_jump;
+pub(crate) mod corruption;
 mod disks;
 mod divergence;
 mod doctor;

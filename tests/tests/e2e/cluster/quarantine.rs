@@ -19,7 +19,7 @@ fn wait_for_alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Ve
 }
 
 #[test]
-fn panicking_command_is_quarantined_and_lone_panic_fences_its_node() {
+fn panicking_command_is_quarantined_and_single_node_panic_fences_it() {
     let mut cluster = Cluster::start_with_env("basic.toml", |_| vec![(PANIC_POINT.into(), SIGN_IN.into())]);
     let caller = Phone::new([127, 0, 0, 76].into(), "5550001", "", 440);
     let call = caller.call(cluster.service(0), "4008");

@@ -9,7 +9,7 @@ use strowger_tests::daemon::run_subcommand;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::{binaries, customers};
 
-use crate::cluster::damage::{corrupt_bytes, corrupt_sst, data_dir, forge, keys, open};
+use crate::cluster::corruption::{corrupt_bytes, corrupt_sst, data_dir, forge, keys, open};
 use crate::cluster::disks::{wait_declared_down, wait_for_alarm};
 use crate::recording::failover::{AgentCall, enable_recording, get_recording, service_address_of, stored_path};
 
@@ -149,7 +149,7 @@ fn scrub_finds_corruption_in_unread_data() {
     cluster.terminate(node);
     let db = open(&data_dir(&cluster, node));
     let key = keys(&db, "crm").into_iter().find(|key| key.ends_with(b"C0000020"));
-    crate::cluster::damage::flip_bit(&db, "crm", &key.expect("the customer"));
+    crate::cluster::corruption::flip_bit(&db, "crm", &key.expect("the customer"));
     drop(db);
     cluster.restart(node);
     eventually(SCRUB_TIMEOUT, "the scrub fences the node", || {

@@ -13,7 +13,7 @@ use strowger_tests::api::Api;
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::DEADLINE;
-use strowger_tests::{binaries, manual};
+use strowger_tests::{binaries, doc_steps};
 
 use crate::conversation::email::{await_connector_check, configure, expect_message, field, path, post};
 use crate::operations::http_proxy::{Server, run_ok};
@@ -26,7 +26,7 @@ const NGIRCD: &str = "[Global]\nName = irc.invalid\nInfo = test\nListen = 127.0.
 /// Applies the configuration from the manual.
 fn configure_bridge(cluster: &Cluster, bridge: &str) {
     fs::write(cluster.site_dir().join("bridge.secret"), SECRET).expect("writable");
-    let site = manual::blocks(&manual::page("integrators/connector-api.md"), "Configuration", "toml").concat();
+    let site = doc_steps::blocks(&doc_steps::page("integrators/connector-api.md"), "Configuration", "toml").concat();
     configure(cluster, &site.replace("192.168.1.20:4790", bridge));
 }
 
@@ -79,7 +79,7 @@ fn example_bridge_connects_irc_users() {
 
 fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
     let bridge = cluster.api(1).with_token(SECRET);
-    let example = manual::blocks(&manual::page("integrators/connector-api.md"), "Inbound messages", "json");
+    let example = doc_steps::blocks(&doc_steps::page("integrators/connector-api.md"), "Inbound messages", "json");
     let valid: Value = serde_json::from_str(&example[0]).expect("JSON");
     let status = |api: &Api, path: &str, body: &Value| api.post(path, body).expect("a response").status;
     // The node may close a connection whose request body it has not read.

@@ -3,13 +3,13 @@
 mod bulk;
 mod complaint;
 mod content;
+mod delayed_mail;
 mod desktop;
 mod history_import;
 pub mod provider;
 mod recipients;
 mod restore;
 mod triage;
-mod withheld;
 
 use serde_json::{Value, json};
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};

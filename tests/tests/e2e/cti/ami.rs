@@ -5,8 +5,8 @@ mod asterisk;
 mod call_control;
 mod client;
 mod dialplan;
-mod feeds;
 mod headers;
+mod queue_log_and_hep;
 
 use std::cell::Cell;
 use std::io::Write;

@@ -9,7 +9,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::standalone_host::{HOST_ADDRESS, StandaloneHost};
-use strowger_tests::{binaries, manual};
+use strowger_tests::{binaries, doc_steps};
 
 use crate::failover::reinvite::assert_tone;
 
@@ -38,7 +38,7 @@ fn command(tools: &str, cluster: &Cluster, executable: &str, script: &str) -> Co
 }
 
 fn example(page: &str, heading: &str, language: &str) -> String {
-    manual::blocks(&manual::page(&format!("integrators/{page}")), heading, language).concat()
+    doc_steps::blocks(&doc_steps::page(&format!("integrators/{page}")), heading, language).concat()
 }
 
 #[test]

@@ -10,10 +10,10 @@
 
 pub mod checks;
 mod clients;
+mod event_readers;
 mod faults;
 pub mod load;
 mod node_down;
-mod readers;
 mod site_changes;
 mod soak;
 
@@ -28,10 +28,10 @@ use strowger_tests::rng::SeededRng;
 
 use self::checks::Checks;
 use self::clients::Clients;
+use self::event_readers::Readers;
 use self::faults::{Expected, Fault, FaultClass};
 use self::load::Load;
 use self::node_down::NodeDownChecker;
-use self::readers::Readers;
 
 /// The parameters of a run.
 struct RunConfig {

@@ -10,7 +10,7 @@ use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
-use strowger_tests::{binaries, manual, tone};
+use strowger_tests::{binaries, doc_steps, tone};
 
 /// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -95,13 +95,13 @@ fn write_site(dir: &Path, page: &str) {
     for file in ["orders.secret", "sql.secret"] {
         write(file, SECRET);
     }
-    let flow = &manual::blocks(&manual::page("integrators/lookups.md"), "Example", "toml")[0];
+    let flow = &doc_steps::blocks(&doc_steps::page("integrators/lookups.md"), "Example", "toml")[0];
     let lines = flow.lines().map(|line| match line.starts_with("url = ") {
         true => "line = \"127.0.0.1:4780\"",
         false => line,
     });
     let flow = lines.collect::<Vec<_>>().join("\n");
-    let crm_sync = &manual::blocks(page, "CRM sync", "toml")[0];
+    let crm_sync = &doc_steps::blocks(page, "CRM sync", "toml")[0];
     let file = dir.join("basic.toml");
     let site = std::fs::read_to_string(file).expect("readable site file");
     write("basic.toml", &format!("{site}\n{flow}\n{crm_sync}{REST_OF_SITE}"));
@@ -117,8 +117,8 @@ impl SqlConnector {
     /// Writes the connector's files as shown in the manual.
     fn new(databases: &Databases, page: &str) -> Self {
         let dir = databases.path("").display().to_string();
-        let lookups = manual::blocks(page, CONNECTOR_SECTION, "ini").swap_remove(0);
-        let tables = manual::blocks(page, "CRM sync", "ini").swap_remove(0);
+        let lookups = doc_steps::blocks(page, CONNECTOR_SECTION, "ini").swap_remove(0);
+        let tables = doc_steps::blocks(page, "CRM sync", "ini").swap_remove(0);
         let config = format!("{lookups}\n{tables}").replace("/etc/strowger/", &dir);
         let host = format!("host=127.0.0.1 port={}", databases.postgres_port());
         let config = config.replace("host=db.example", &host);
@@ -217,7 +217,7 @@ fn sql_lookups_route_calls_and_fall_back_during_outage() {
     let Some(programs) = databases::install() else {
         return;
     };
-    let page = manual::page("integrators/sql-connector.md");
+    let page = doc_steps::page("integrators/sql-connector.md");
     let cluster = Cluster::start_with("basic.toml", |dir| write_site(dir, &page));
     let mut databases = Databases::new(programs, MARIADB_SQL);
     databases.start();
@@ -225,7 +225,7 @@ fn sql_lookups_route_calls_and_fall_back_during_outage() {
 
     // Run the commands from the manual.
     let mut connector = SqlConnector::new(&databases, &page);
-    let commands = manual::blocks(&page, CONNECTOR_SECTION, "sh").swap_remove(0);
+    let commands = doc_steps::blocks(&page, CONNECTOR_SECTION, "sh").swap_remove(0);
     let example = commands.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
     connector.wait_for_output(example.expect("the manual has an example command"), "\"state\": \"sent\"");
     connector.wait_for_output("/etc/strowger/sql.ini accounts 4711", "Li Na");

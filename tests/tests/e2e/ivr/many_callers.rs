@@ -9,7 +9,7 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
-use strowger_tests::stream::{JITTER_BUFFER, StreamStats};
+use strowger_tests::rtp_stream::{JITTER_BUFFER, StreamStats};
 
 /// An extension is limited to 100 concurrent calls, so the callers share three.
 const CALLERS: usize = 200;

@@ -1,5 +1,5 @@
 //! Load and size.
 
+mod full_scale;
 mod overload;
 mod registration_storm;
-mod size;

@@ -7,7 +7,7 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::concurrent_calls::ConcurrentCalls;
 use strowger_tests::phone::{Login, Phone};
-use strowger_tests::storm::RegistrationStorm;
+use strowger_tests::registration_storm::RegistrationStorm;
 
 const PHONES: usize = 10_000;
 /// Every phone must be registered again within this time.

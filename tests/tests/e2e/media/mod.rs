@@ -2,7 +2,7 @@
 
 pub(crate) mod g722;
 mod kernel_relay;
-pub(crate) mod mixes;
+pub(crate) mod mixed_audio;
 mod quality;
 mod rtp_sources;
 mod srtp;

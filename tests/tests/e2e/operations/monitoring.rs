@@ -9,7 +9,7 @@ use serde_json::Value;
 use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::deb_package::DebPackage;
-use strowger_tests::manual;
+use strowger_tests::doc_steps;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -71,8 +71,8 @@ fn prometheus_accepts_config_and_dashboard_has_data() {
     promtool(&["check", "metrics"], &metrics);
 
     // Use the documented scrape job. The nodes run on loopback, where they serve plain HTTP.
-    let page = manual::page("operators/monitoring.md");
-    let job = &manual::blocks(&page, "Prometheus and Grafana", "yaml")[0];
+    let page = doc_steps::page("operators/monitoring.md");
+    let job = &doc_steps::blocks(&page, "Prometheus and Grafana", "yaml")[0];
     let targets: Vec<String> = (1..=3).map(|node| cluster.api(node).base().to_owned()).collect();
     let targets = targets.join("\", \"").replace("http://", "");
     let args = ["token", "create", "--role", "reader", "--name", "prometheus"];

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::latency;
-use strowger_tests::netns_cluster::machine::Disk;
+use strowger_tests::netns_cluster::host_faults::Disk;
 use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
 use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip, phone_ip, service};
 use strowger_tests::phone::{Phone, Policy};

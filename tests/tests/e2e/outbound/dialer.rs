@@ -1,6 +1,6 @@
 //! The dialer over SIP: preview, surplus and abandoned calls, blending, and a node failure.
 
-mod floor;
+mod campaign_operations;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use strowger_tests::binaries::repository;
 use strowger_tests::daemon::Daemon;
-use strowger_tests::manual::{blocks, page};
+use strowger_tests::doc_steps::{blocks, page};
 use strowger_tests::netns_cluster::site::{FailoverMode, Site, passwords, secret};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::binaries;
+use strowger_tests::doc_steps::{blocks, page};
 use strowger_tests::machines::{Lan, Machine, address};
-use strowger_tests::manual::{blocks, page};
 use strowger_tests::netns_host::NetnsHost;
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 

@@ -2,12 +2,12 @@
 
 mod attended_transfer;
 mod blf;
-mod display;
+mod caller_id;
 mod features;
 mod follow_me;
 mod forwarding;
 mod hours;
-mod office;
+mod office_features;
 mod provisioning;
 mod reception;
 mod transfer;

@@ -91,7 +91,7 @@ fn get_page(api: &Api, path: &str) -> String {
     response.text.replace("&#x2f;", "/").replace("&amp;", "&")
 }
 
-fn assert_call_detail(admin: &Api, reader: &Api, outsider: &Api) {
+fn assert_call_detail(admin: &Api, reader: &Api, out_of_scope: &Api) {
     let calls = admin.cdrs().expect("the CDRs");
     let call = calls.iter().find(|call| call["queue"] == "main").and_then(|call| call["call"].as_str());
     let path = format!("/reports/calls?call={}&language=en", call.expect("a queue call"));
@@ -101,7 +101,7 @@ fn assert_call_detail(admin: &Api, reader: &Api, outsider: &Api) {
         assert!(detail.contains("Timeline"), "{detail}");
         assert_eq!(detail.contains("20000010"), shows_number, "{detail}");
     }
-    assert_eq!(outsider.get(&path).expect("a response").status, 404);
+    assert_eq!(out_of_scope.get(&path).expect("a response").status, 404);
 }
 
 /// The target and the value of each linked count.

@@ -13,7 +13,7 @@ use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use crate::cluster::damage::corrupt_bytes;
+use crate::cluster::corruption::corrupt_bytes;
 use crate::recording::failover::stored_path;
 
 /// Shorter than the timeout after which the caller is warned that the message may be lost.

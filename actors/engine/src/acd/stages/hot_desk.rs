@@ -8,8 +8,8 @@ use strowger_model::call::stage::{HotDesk, Stage};
 use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, TenantKey};
+use strowger_model::ivr::announcement::{Announcement, Language};
 use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
-use strowger_model::ivr::speech::{Announcement, Language};
 use strowger_model::limits;
 use strowger_model::pbx::dial_plan::FeatureCode;
 

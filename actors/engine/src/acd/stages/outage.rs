@@ -6,7 +6,7 @@ use strowger_model::call::stage::{OutageNotice, Stage};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
 use strowger_model::pbx::dial_plan::route;
 
@@ -64,8 +64,8 @@ impl Engine {
         let now = self.state.meta.now;
         let until = now.plus(limits::OUTAGE_CALLBACK_DELAY_MS);
         let call = self.state.calls.get(&id)?;
-        let encounter = call.outage.clone()?;
-        let queue = (call.tenant.clone(), encounter.queue?);
+        let matched = call.outage.clone()?;
+        let queue = (call.tenant.clone(), matched.queue?);
         self.queue_spec(&queue).filter(|_| self.state.callbacks.len() < limits::CALLBACKS)?;
         let row = CallbackRow {
             since: call.started_at,
@@ -87,7 +87,7 @@ impl Engine {
             self.state.callbacks.insert(row);
             self.index_callback(id);
             self.state.set_deadline(until, Deadline::Callback(id));
-            if let Some(outage) = self.state.outages.get_mut(&encounter.id) {
+            if let Some(outage) = self.state.outages.get_mut(&matched.id) {
                 outage.callbacks += 1;
             }
         }

@@ -8,7 +8,7 @@ use strowger_model::acd::stages::waiting::Waiting;
 use strowger_model::call::{Cause, DesiredLegState, Disposition, ExitCause, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::Target;

@@ -4,7 +4,7 @@ use strowger_model::call::stage::{FinalAnnouncement, Stage};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_model::ivr::announcement::{Announcement, Language};
 use strowger_model::limits;
 
 use super::playback::PlaybackStage;

@@ -60,10 +60,10 @@ impl Engine {
         };
         let ended_at = leg.ended_at.unwrap_or_default();
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
-        let continues = self.rescue_peer(id, leg).is_some()
+        let continues = self.reroute_orphaned_peer(id, leg).is_some()
             || self.transferor_left(id, leg.id)
             || self.requeue_after_phone_loss(id, leg)
-            || self.treat_party_loss(id, leg).is_some()
+            || self.play_party_loss_treatment(id, leg).is_some()
             || self.try_start_survey(id, leg);
         if !continues {
             self.clear_call(id, ending);

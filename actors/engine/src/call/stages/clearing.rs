@@ -249,7 +249,7 @@ impl Engine {
                 // an outcome.
                 self.finish_extension_leg(id, leg);
             }
-            self.vacate_leg(id, &leg.role);
+            self.free_leg_extension(id, &leg.role);
             if let LegRole::Agent(agent) = &leg.role {
                 self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
             }
@@ -288,7 +288,7 @@ impl Engine {
         // The wait ends at the agent's answer, although a whisper announcement delays the dequeue.
         let waited_until = call.answered_at.unwrap_or(self.state.meta.now);
         let wait_ms = waited_until.since(queue_entry.entered_at);
-        let is_rescue = queue_entry.is_rescue;
+        let is_failover_requeue = queue_entry.is_failover_requeue;
         let positions = self.state.waiting.get_mut(&key)?;
         positions.remove(&queue_entry.order)?;
         if positions.is_empty() {
@@ -303,7 +303,7 @@ impl Engine {
         if matches!(disposition, Disposition::Abandoned | Disposition::NodeLost) {
             self.save_position(id);
         }
-        if is_rescue {
+        if is_failover_requeue {
             return None;
         }
         let event = self.count_departure(&key, wait_ms, disposition);
@@ -389,7 +389,7 @@ impl Engine {
             entry.agent = Some(agent.clone());
         }
         let key = (call.tenant.clone(), agent);
-        if call.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.is_rescue) {
+        if call.queue_entry.as_ref().is_some_and(|queue_entry| queue_entry.is_failover_requeue) {
             return self.count_received(id, &key);
         }
         if let Some(event) = counted {

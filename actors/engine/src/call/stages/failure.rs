@@ -6,8 +6,8 @@
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Cause, DesiredLegState, Disposition};
 use strowger_model::ids::CallId;
+use strowger_model::ivr::announcement::{Announcement, CallFailure};
 use strowger_model::ivr::flow::ScriptRun;
-use strowger_model::ivr::speech::{Announcement, CallFailure};
 use strowger_model::site::Script;
 
 use super::playback::ANSWERED;

@@ -7,7 +7,7 @@ use strowger_model::call::stage::{
     RecordingPlayback, RetrievalStep, Stage, VoicemailDeposit, VoicemailPreview, VoicemailRetrieval,
 };
 use strowger_model::ids::{CallId, LegId, RecordingId};
-use strowger_model::ivr::speech::Announcement;
+use strowger_model::ivr::announcement::Announcement;
 use strowger_model::voicemail::mailbox::MailboxAudio;
 use strowger_model::voicemail::prompts::VoicemailPrompt;
 

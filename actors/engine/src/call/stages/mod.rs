@@ -5,7 +5,7 @@
 //! `PlaybackAudio` and `PlaybackStage` instead.
 
 mod announcement;
-mod arriving;
+mod awaiting_ack;
 mod bridged;
 mod clearing;
 mod connect;
@@ -21,7 +21,7 @@ use strowger_model::call::stage::Stage;
 use strowger_model::call::stages::clearing::Clearing;
 use strowger_model::call::{Cause, Disposition, LegRow};
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 
 use crate::Engine;
 

@@ -3,7 +3,7 @@
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::{Announcement, CallFailure};
+use strowger_model::ivr::announcement::{Announcement, CallFailure};
 use strowger_model::limits;
 use strowger_model::pbx::forwarding::ForwardWhen;
 use strowger_model::pbx::transfer::Transfer;
@@ -14,7 +14,7 @@ use crate::Engine;
 impl Engine {
     /// After a failed leg recovery, an agent's customer goes to the head of the queue, and an extension's caller follows
     /// its no-answer forwarding. `None` if neither applies.
-    pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+    pub(super) fn reroute_orphaned_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let has_failed = lost.recovery_until.is_some()
             && lost.cause == Some(Cause::NO_RESPONSE)
             && lost.desired == DesiredLegState::Answer;
@@ -60,7 +60,7 @@ impl Engine {
 
     /// Sends the caller to the lost party's voicemail, or plays an announcement. `None` if the call should be cleared
     /// instead.
-    pub(super) fn treat_party_loss(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+    pub(super) fn play_party_loss_treatment(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let is_lost = lost.cause == Some(Cause::NO_RESPONSE) && lost.desired == DesiredLegState::Answer;
         if !(is_lost && self.has_level(3)) {
             return None;

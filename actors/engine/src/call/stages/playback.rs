@@ -4,7 +4,7 @@
 use strowger_model::call::stage::TtsPreview;
 use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 
 use super::StageHandler;
 use crate::Engine;

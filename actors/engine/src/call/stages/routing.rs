@@ -37,8 +37,8 @@ struct EntryOptions {
     music: Option<BlobId>,
     /// A resumed position: its order, and the time from which the wait counts.
     position: Option<(u64, TimeMs)>,
-    /// See [`QueueEntry::is_rescue`].
-    is_rescue: bool,
+    /// See [`QueueEntry::is_failover_requeue`].
+    is_failover_requeue: bool,
 }
 
 impl Engine {
@@ -143,9 +143,9 @@ impl Engine {
             return;
         };
         let queue_entry = self.state.calls.queue_entry(id);
-        let is_rescue = queue_entry.is_some_and(|queue_entry| queue_entry.is_rescue);
+        let is_failover_requeue = queue_entry.is_some_and(|queue_entry| queue_entry.is_failover_requeue);
         let expected_ms = queue_entry
-            .filter(|_| !is_rescue)
+            .filter(|_| !is_failover_requeue)
             .and_then(|queue_entry| self.estimated_wait_ms(&queue, queue_entry.order, position));
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
@@ -158,7 +158,7 @@ impl Engine {
         let waiting = self.waiting_count(&queue);
         let has_capacity = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
-            _ if is_rescue => {}
+            _ if is_failover_requeue => {}
             Some((max_length, target)) if !has_capacity || waiting > u64::from(max_length) => {
                 return self.overflow_call(id, &target, ExitCause::Full);
             }
@@ -679,7 +679,8 @@ impl Engine {
         }
         let queue = next.queue;
         let position = self.take_saved_position(id, &queue);
-        let entry = EntryOptions { greeting: self.tier_greeting(id).or(greeting), music, position, is_rescue: false };
+        let entry =
+            EntryOptions { greeting: self.tier_greeting(id).or(greeting), music, position, is_failover_requeue: false };
         self.enter_queue(id, queue, entry);
     }
 
@@ -691,7 +692,7 @@ impl Engine {
         let position = entry.position;
         let (mut order, mut since) = position.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
         let inherited =
-            if entry.is_rescue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
+            if entry.is_failover_requeue { self.head_position(id, &queue) } else { self.callback_position(id, &queue) };
         let guest_penalty = self.guest_priority_penalty(id, &queue);
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
@@ -716,7 +717,7 @@ impl Engine {
             preferred: call.preferred.clone(),
             music: entry.music,
             guest_penalty,
-            is_rescue: entry.is_rescue,
+            is_failover_requeue: entry.is_failover_requeue,
             ..QueueEntry::new(queue.clone(), order, now, since)
         });
         call.answer_first_leg();
@@ -724,7 +725,7 @@ impl Engine {
         let line = self.state.lines.entry(key.clone()).or_default();
         line.insert(priority, since, order);
         self.state.waiting.entry(key.clone()).or_default().insert(order, id);
-        if !entry.is_rescue {
+        if !entry.is_failover_requeue {
             self.start_route_wait(id, &key);
             self.count_queue(&key.0, &key.1, StatsEvent::Entered);
             self.attach_stats_event(id, Some(&key.1), None, StatsEvent::Entered);
@@ -754,16 +755,24 @@ impl Engine {
         let Some(music) = site.and_then(|site| site.queues.get(&queue)).map(|spec| spec.music) else {
             return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
         };
-        let entry =
-            EntryOptions { greeting: call.greeting, music, position: Some((id.0, call.started_at)), is_rescue: false };
+        let entry = EntryOptions {
+            greeting: call.greeting,
+            music,
+            position: Some((id.0, call.started_at)),
+            is_failover_requeue: false,
+        };
         self.enter_queue(id, queue, entry);
     }
 
     /// Queues a caller who lost an agent in a failover.
     pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
         let spec = self.state.calls.get(&id).and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
-        let entry =
-            EntryOptions { greeting: None, music: spec.and_then(|spec| spec.music), position: None, is_rescue: true };
+        let entry = EntryOptions {
+            greeting: None,
+            music: spec.and_then(|spec| spec.music),
+            position: None,
+            is_failover_requeue: true,
+        };
         self.enter_queue(id, queue, entry);
     }
 
@@ -775,7 +784,7 @@ impl Engine {
         music: Option<BlobId>,
         position: (u64, TimeMs),
     ) {
-        let entry = EntryOptions { greeting: None, music, position: Some(position), is_rescue: false };
+        let entry = EntryOptions { greeting: None, music, position: Some(position), is_failover_requeue: false };
         self.enter_queue(id, queue, entry);
     }
 }

@@ -39,7 +39,7 @@ impl Engine {
         if let Some(request) = draft.next.clone() {
             self.plan_next_call(rows, tenant, (draft.call, request))?;
         }
-        let row = self.state.agents.get_mut_quietly(key);
+        let row = self.state.agents.get_mut_untracked(key);
         let before = row.and_then(|row| row.desktop.draft.take());
         // The audit log records only the first save of a draft.
         let is_continued = before.as_ref().is_some_and(|previous| previous.call == draft.call);
@@ -49,7 +49,7 @@ impl Engine {
         }
         if !self.is_handling(key, draft.call) {
             self.write_draft(rows, key, draft);
-        } else if let Some(row) = self.state.agents.get_mut_quietly(key) {
+        } else if let Some(row) = self.state.agents.get_mut_untracked(key) {
             row.desktop.draft = Some(Box::new(draft)).filter(|draft| !draft.is_empty());
         }
         Ok(Reply::Done)
@@ -63,7 +63,7 @@ impl Engine {
         (has_case, has_next): (bool, bool),
     ) {
         let key = agent.clone().map(|agent| (tenant.clone(), agent));
-        let row = key.and_then(|key| self.state.agents.get_mut_quietly(&key));
+        let row = key.and_then(|key| self.state.agents.get_mut_untracked(&key));
         let Some(row) = row else {
             return;
         };
@@ -95,7 +95,7 @@ impl Engine {
         if call.is_none_or(|call| self.is_handling(key, call)) {
             return;
         }
-        let row = self.state.agents.get_mut_quietly(key);
+        let row = self.state.agents.get_mut_untracked(key);
         if let Some(draft) = row.and_then(|row| row.desktop.draft.take()) {
             self.write_draft(rows, key, *draft);
         }
@@ -202,7 +202,7 @@ impl Engine {
                 || call.is_some_and(|call| person.is_in_call(call) && person.covers_client(|| call.client.clone()))
         };
         for key in self.state.agents.keys_if(|key, agent| key.0 == *tenant && concerns_subject(agent)) {
-            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+            if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
                 agent.desktop.draft = None;
             }
         }

@@ -74,7 +74,7 @@ impl Engine {
 
     /// Saves partially entered digits, so that they survive a failover.
     pub(crate) fn save_partial_digits(&mut self, id: CallId, (leg, prompt): (LegId, u32), digits: String) {
-        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+        let Some(call) = self.state.calls.get_mut_untracked(&id) else {
             return;
         };
         let is_caller_leg = call.caller().is_some_and(|caller| caller.id == leg);

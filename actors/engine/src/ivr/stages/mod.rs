@@ -2,5 +2,5 @@
 
 pub(crate) mod bot;
 mod menu;
+mod recorded_answer;
 mod secure_dtmf;
-mod spoken_answer;

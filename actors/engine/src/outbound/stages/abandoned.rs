@@ -5,7 +5,7 @@ use strowger_model::call::stage::{AbandonMessage, AbandonStep, Stage};
 use strowger_model::call::{CallRow, Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::{Announcement, DtmfDigit};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
 use strowger_model::limits;
 use strowger_model::outbound::compliance::PredictiveCallStatus;
 use strowger_model::time::TimeMs;

@@ -8,7 +8,7 @@ use strowger_model::ids::CallId;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::outbound::compliance::PredictiveCallStatus;
-use strowger_model::outbound::recipient::AMD;
+use strowger_model::outbound::personalisation::AMD;
 
 use crate::Engine;
 use crate::call::stages::playback::PlaybackStage;

@@ -5,7 +5,7 @@ use strowger_model::call::stage::{Preview, Stage};
 use strowger_model::call::{CallRow, Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::outbound::stages::preview::DIAL_DIGIT;
 

@@ -43,7 +43,7 @@ impl StageHandler for Conference {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        engine.seats_due(call);
+        engine.handle_participant_deadlines(call);
         let now = engine.state.meta.now;
         engine.end_legs(call, Cause::NO_ANSWER, |leg| {
             is_conference_invite(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now

@@ -9,7 +9,7 @@ use strowger_model::call::stage::{Conference, ConferencePin, InCallDtmfMode, Sta
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, TenantId};
-use strowger_model::ivr::speech::Announcement;
+use strowger_model::ivr::announcement::Announcement;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::parse_personal_room;
@@ -61,21 +61,21 @@ impl Engine {
         }
         let is_closed = room_call.is_some_and(|room_call| {
             is_locked(room_call)
-                || self.is_full_for(call, room_call, participant_seats(room_call, spec.max_participants))
+                || self.is_full_for(call, room_call, participant_capacity(room_call, spec.max_participants))
         });
         is_closed.then_some(Cause::BUSY)
     }
 
-    /// Whether a room with `capacity` seats has none left for the call's first leg. One extension may take only a few
-    /// seats, and never all.
+    /// Whether a room of this `capacity` has no slot for the call's first leg. One extension may take only a few slots,
+    /// and never all.
     fn is_full_for(&self, call: &CallRow, room_call: &CallRow, capacity: usize) -> bool {
         let joining = call.caller().map(|first| self.party_at(call, first));
         let extension = joining.and_then(|party| self.personal_extension(&call.tenant, &party));
         let is_same_extension =
             |leg: &&LegRow| extension.is_some() && self.party_at(room_call, leg).extension == extension;
-        let seats = room_call.connected_legs().filter(is_same_extension).count();
+        let slots = room_call.connected_legs().filter(is_same_extension).count();
         let extension_limit = limits::ROOM_SLOTS_PER_EXTENSION.min(capacity.saturating_sub(1));
-        room_call.connected_legs().count() >= capacity || seats >= extension_limit
+        room_call.connected_legs().count() >= capacity || slots >= extension_limit
     }
 
     /// Whether the call's first leg has a role that can be moved into a room's call.
@@ -188,18 +188,18 @@ impl Engine {
             return self.announce_and_hang_up(id, (language, Announcement::RoomLocked), REJECTED);
         }
         let room_call = room_call.map(|other| {
-            let capacity = if is_moderator { capacity } else { participant_seats(other, capacity) };
+            let capacity = if is_moderator { capacity } else { participant_capacity(other, capacity) };
             (other.id, self.is_full_for(call, other, capacity))
         });
         match room_call {
             None => {
                 self.open_room(id, leg, room);
-                self.take_seat(id, leg, is_moderator);
+                self.add_room_participant(id, leg, is_moderator);
             }
             Some((_, true)) => self.announce_and_hang_up(id, (language, Announcement::ConferenceFull), FULL),
             Some((other, _)) if self.may_enter_rooms(id) => {
                 self.join_room((id, leg), other);
-                self.take_seat(other, leg, is_moderator);
+                self.add_room_participant(other, leg, is_moderator);
             }
             Some(_) => self.reject_with_tone(id),
         }
@@ -263,7 +263,7 @@ impl Engine {
 
     /// Handles a party leaving a room. The last remaining participant gets music on hold.
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
-        self.vacate_seat(id, leg.id, true);
+        self.remove_seat(id, leg.id, true);
         let now = self.state.meta.now;
         let has_tones = self.room_has_tones(id);
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -316,8 +316,8 @@ fn is_locked(room_call: &CallRow) -> bool {
     room_call.moderation().is_some_and(|room| room.is_locked)
 }
 
-/// A room that waits for a moderator keeps a seat free for one.
-fn participant_seats(room_call: &CallRow, seats: usize) -> usize {
+/// A room that waits for a moderator reserves a slot for one.
+fn participant_capacity(room_call: &CallRow, capacity: usize) -> usize {
     let is_waiting = room_call.moderation().is_some_and(|room| room.is_waiting);
-    seats.saturating_sub(usize::from(is_waiting))
+    capacity.saturating_sub(usize::from(is_waiting))
 }

@@ -5,8 +5,8 @@ use strowger_model::call::{Caller, Cause, LegRole};
 use strowger_model::command::CallArrived;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, TenantId};
+use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::feature_code_result::FeatureCodeReport;
-use strowger_model::ivr::speech::Language;
 use strowger_model::limits;
 
 use crate::Engine;

@@ -3,7 +3,7 @@
 
 use strowger_model::call::stage::{RecordingPlayback, Stage};
 use strowger_model::ids::CallId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::recording::stages::replaying::seek_position;
 
 use crate::Engine;

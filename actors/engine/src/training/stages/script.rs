@@ -6,7 +6,7 @@ use strowger_model::call::stage::{Stage, TrainingTurn};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, RecordingId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::recording::RecordingRow;

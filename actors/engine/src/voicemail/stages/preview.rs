@@ -9,7 +9,7 @@ use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::stage::{Stage, VoicemailPreview};
 use strowger_model::call::{Cause, Disposition, LegRow};
 use strowger_model::ids::{AgentId, CallId, RecordingId};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
 use strowger_model::voicemail::mailbox::VoicemailRow;
 

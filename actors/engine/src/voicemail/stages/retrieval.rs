@@ -121,7 +121,7 @@ impl Engine {
             let needs_membership = retrieval.is_member || *name != retrieval.mailbox;
             let spec = self.mailbox_spec(&(call.tenant.clone(), name.clone()));
             let caller = call.from.extension.as_ref();
-            ownership_history.has_same_custody(NameKind::Extension, name.as_str(), id.0)
+            ownership_history.is_same_generation(NameKind::Extension, name.as_str(), id.0)
                 && spec.is_some_and(|spec| {
                     !needs_membership || caller.is_some_and(|extension| spec.members.contains(extension))
                 })

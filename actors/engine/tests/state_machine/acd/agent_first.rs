@@ -7,7 +7,7 @@ use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, rec
 use strowger_model::call::{Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{Action, CallArrived, Command, Observation, Reply};
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{CallbackOrder, Site};
 use strowger_state::State;

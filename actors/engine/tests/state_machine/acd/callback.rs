@@ -5,7 +5,7 @@ use strowger_model::acd::callback::CallbackState;
 use strowger_model::call::{Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, QueueName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{Callback, CallbackOrder, SegmentSpec, Site, Target};
 use strowger_state::State;
 

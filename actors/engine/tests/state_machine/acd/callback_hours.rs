@@ -4,7 +4,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::command::{Action, Command, Observation, Reply, SiteApply};
 use strowger_model::ids::{CallId, HoursName, QueueName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;

@@ -7,7 +7,7 @@ pub(crate) mod callback;
 mod callback_hours;
 mod devices;
 mod dispatch;
-mod expected_wait;
+mod estimated_wait;
 mod fairness;
 mod hold;
 mod membership;

@@ -15,9 +15,9 @@ use strowger_model::site::MonitoringVisibility;
 use strowger_model::time::TimeMs;
 use strowger_state::call::connected_party::PresentedParty;
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{Phone, World, expect_rejection, site, tenant};
-use crate::pbx::conference::assert_all_connected;
+use crate::pbx::ad_hoc_conference::assert_all_connected;
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfers};
 
 const SUPERVISOR: &str = "sip:1006@desk";

@@ -5,7 +5,7 @@ use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Command, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::site::{RingGroupSpec, Target};
 

@@ -4,7 +4,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, ExitCause};
 use strowger_model::command::Observation;
 use strowger_model::ids::{BlobId, CallId, Extension, QueueName};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_model::site::{RingGroupSpec, Site, Target, Treatment};
 use strowger_state::acd::treatment::find_overflow_loop;
 

@@ -6,7 +6,7 @@ mod stranded;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::MenuName;
-use strowger_model::ivr::speech::{Announcement, CallFailure, Language};
+use strowger_model::ivr::announcement::{Announcement, CallFailure, Language};
 use strowger_model::pbx::transfer::FailedTransfer;
 use strowger_model::site::{IvrTarget, MailboxOwner, MailboxSpec, Site};
 

@@ -4,7 +4,7 @@ use strowger_model::call::LegRole;
 use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::{AgentId, CallId, ClientName, NodeId, QueueName, WebhookName};
 use strowger_model::limits::{DAY_MS, FCR_WINDOW_MS};
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::site::{ClientSpec, Site, WebhookSpec};
 use strowger_model::statistics::counters::{StatsEvent, Subject};
 

@@ -6,7 +6,7 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, ClientName, Extension, NodeId, QueueName};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit, RateSpec, Site};
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::statistics::statement::{
     BillingTerms, Statement, StatementBuilder, StatementEntry, StatementRow, StatementStat, statement_key,

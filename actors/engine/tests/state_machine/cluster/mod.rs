@@ -1,13 +1,13 @@
 //! Nodes, consensus, clocks and storage.
 
 pub(crate) mod clock;
-mod compare;
 mod continued_invite;
 mod dual_stack;
 mod fencing;
 mod fixed_addresses;
-mod host;
+mod host_reports;
 mod leg_recovery;
 mod networks;
 mod nodes;
+mod state_hash;
 pub(crate) mod zones;

@@ -1,9 +1,9 @@
 //! Conversations: shared fixtures, and random histories with a restart before every step.
 
+mod erasure_scope;
 mod fax;
 mod lifecycle;
 mod messages;
-mod ownership;
 mod presence;
 mod recipients;
 mod replies;

@@ -10,7 +10,7 @@ use strowger_model::command::{
 use strowger_model::crm::case::{CaseChange, NewCase};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::erasure::{ManualAction, OriginalErasure};
-use strowger_model::crm::sharing::{SharedAddresses, shared_addresses};
+use strowger_model::crm::shared_address::{SharedAddresses, shared_addresses};
 use strowger_model::crm::{DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, RecordContent};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};

@@ -1,8 +1,8 @@
 //! Import undo: reverted and skipped rows, batching, erasure and expiry.
 
 use strowger_model::command::{Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange};
-use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_model::crm::record::read_record;
+use strowger_model::crm::undo_journal::{ImportRun, JournalEntry, UndoSkipReason};
 use strowger_model::crm::{HistoricalContact, Interaction, Profile, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::ImportRunId;

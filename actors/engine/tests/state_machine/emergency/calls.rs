@@ -5,7 +5,7 @@ use strowger_model::call::stage::Stage;
 use strowger_model::call::{Cause, Disposition, LegRole, ObservedLegState};
 use strowger_model::command::{Action, Observation, Reply};
 use strowger_model::ids::{CallId, Extension, TrunkName};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::limits;
 use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::pbx::dial_plan::{Destination, emergency_service, route};

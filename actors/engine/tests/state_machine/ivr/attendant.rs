@@ -1,10 +1,10 @@
 //! Direct dial and dial-by-name in live calls: isolation, failover and site changes.
 
 use strowger_model::ids::{CallId, Extension, MenuName};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit};
-use strowger_model::ivr::text::SpokenPart;
+use strowger_model::ivr::tts_template::SpokenPart;
 use strowger_model::site::{ClientSpec, DirectoryStep, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, NamePart, Site};
 
 use crate::harness::World;

@@ -4,9 +4,9 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Action, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId, Extension, FlowName, MenuName, QueueName};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::site::{

@@ -6,9 +6,9 @@ use strowger_model::call::segment::SegmentKind;
 use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_model::desktop::notes::{SecureDtmfOutcome, WrapUpSummary};
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName};
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfVerdict;
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::site::{RecordRule, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 

@@ -4,10 +4,10 @@ use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Command, Dial, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId, Extension};
+use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::ivr::speech::Language;
-use strowger_model::ivr::text::{SpokenPart, SpokenText, TextPart, TextSpec};
-use strowger_model::ivr::value::ValueKind;
+use strowger_model::ivr::spoken_value::ValueKind;
+use strowger_model::ivr::tts_template::{SpokenPart, SpokenText, TextPart, TextSpec};
 use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, Site, Target,
 };

@@ -3,5 +3,5 @@
 mod dry_run;
 pub(crate) mod log;
 mod quarantine;
-mod random;
+mod random_workloads;
 pub(crate) mod simulated_day;

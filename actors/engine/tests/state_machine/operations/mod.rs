@@ -4,7 +4,7 @@ mod alarm;
 mod dead_letters;
 mod idempotency;
 mod jobs;
-pub(crate) mod removed;
+pub(crate) mod removed_objects;
 pub(crate) mod restore_hold;
 mod retention;
 mod site_delta;

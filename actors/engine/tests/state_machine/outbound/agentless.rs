@@ -11,7 +11,7 @@ use strowger_model::conversation::{
 use strowger_model::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::operations::node_alarm::{MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm, Severity};
-use strowger_model::outbound::recipient::TaskData;
+use strowger_model::outbound::personalisation::TaskData;
 use strowger_model::outbound::response::{ResponseCounts, SurveyStatus};
 use strowger_model::outbound::task::{NewTask, TaskState};
 use strowger_model::site::{
@@ -392,7 +392,7 @@ fn campaign_pauses_while_the_clock_is_wrong() {
 
 #[test]
 fn campaigns_prefer_the_customers_own_address() {
-    use strowger_model::outbound::recipient::campaign_email;
+    use strowger_model::outbound::personalisation::campaign_email;
 
     let mut profile = crate::crm::customers::profile("C1", &[]);
     for (field, address) in [("dealer_email", "dealer@d.example"), ("email", "li@c.example")] {

@@ -7,7 +7,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::{Action, Command, Observation, PacingPlan, Rejection, Reply, TaskChange, TaskReply};
 use strowger_model::ids::{BlobId, CallId, CampaignName, TenantKey};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits::DAY_MS;
 use strowger_model::outbound::compliance::{ComplianceRow, read_compliance};
 use strowger_model::outbound::task::{TaskState, read_opt_out};
@@ -238,7 +238,7 @@ fn node_failure_abandons_a_ringing_call_and_connects_an_answered_one() {
 fn abandon_limit_holds_under_disturbances() {
     for (seed, is_greedy) in [(1, false), (2, true)] {
         let mut simulation = Simulation::new(8, 20, seed);
-        simulation.run_disturbed(32, is_greedy);
+        simulation.run_with_faults(32, is_greedy);
         assert!(simulation.calls().1 > 0, "no call was abandoned");
         assert!(simulation.peak_percent() <= 20.0, "{}", simulation.peak_percent());
     }

@@ -3,8 +3,8 @@
 use strowger_model::call::ConfirmationTone;
 use strowger_model::call::stage::Stage;
 use strowger_model::command::Reply;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
-use strowger_model::ivr::speech::Language;
 use strowger_model::site::{OutcomeRule, PauseSpec};
 
 use crate::harness::{World, agent_key, site, tenant};

@@ -6,7 +6,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::{Action, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
 use strowger_model::limits;
 use strowger_model::pbx::follow_me::{FollowMeChange, FollowMeError};
 use strowger_model::site::{

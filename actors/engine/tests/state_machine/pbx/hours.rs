@@ -4,7 +4,7 @@ use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, rec
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::{Action, Command, Rejection, Reply, SiteApply};
 use strowger_model::ids::{Extension, HoursName, QueueName};
-use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_model::ivr::announcement::{Announcement, Language};
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_model::site::{AfterHoursAction, Site, Target};
 use strowger_model::statistics::counters::StatsEvent;

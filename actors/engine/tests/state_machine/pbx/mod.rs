@@ -1,14 +1,15 @@
 //! PBX features.
 
+pub(crate) mod ad_hoc_conference;
 mod blf;
 mod blocklist;
-pub(crate) mod conference;
+mod caller_id;
+mod conference_room;
+mod conference_transfer;
 pub(crate) mod consult;
-mod display;
 mod echo_test;
 mod feature_codes;
 pub(crate) mod follow_me;
-mod forward;
 pub(crate) mod forwarding;
 pub(crate) mod hours;
 pub(crate) mod moderator;
@@ -19,6 +20,5 @@ mod pickup;
 pub(crate) mod provisioning;
 mod registration;
 mod ring_group;
-mod room;
-mod room_transfer;
+mod sip_redirect;
 pub(crate) mod transfer;

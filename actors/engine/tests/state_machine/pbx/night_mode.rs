@@ -24,8 +24,8 @@ fn world_with_night_mode(is_sticky: bool) -> World {
     world
 }
 
-fn is_lit(world: &World) -> bool {
-    world.state(|state| state.is_feature_lit(&(tenant(), "*280".into())))
+fn is_blf_on(world: &World) -> bool {
+    world.state(|state| state.is_feature_blf_on(&(tenant(), "*280".into())))
 }
 
 #[test]
@@ -50,15 +50,15 @@ fn only_listed_extensions_toggle_and_every_attempt_is_audited() {
 fn blf_follows_feature_code_api_and_expiry() {
     let mut world = world_with_night_mode(false);
     assert_eq!(subscribe(&mut world, "key", "*280"), Reply::Done);
-    assert!(was_woken(&world, "*280") && !is_lit(&world));
+    assert!(was_woken(&world, "*280") && !is_blf_on(&world));
     world.invite_at(1, "1001", "*280");
-    assert!(was_woken(&world, "*280") && is_lit(&world));
+    assert!(was_woken(&world, "*280") && is_blf_on(&world));
     override_hours(&mut world, None, 0);
-    assert!(was_woken(&world, "*280") && !is_lit(&world));
+    assert!(was_woken(&world, "*280") && !is_blf_on(&world));
     override_hours(&mut world, Some(false), 1_000);
-    assert!(was_woken(&world, "*280") && is_lit(&world));
+    assert!(was_woken(&world, "*280") && is_blf_on(&world));
     world.advance(1_000);
-    assert!(!is_lit(&world));
+    assert!(!is_blf_on(&world));
 }
 
 #[test]
@@ -67,11 +67,11 @@ fn only_a_sticky_closure_outlasts_the_schedule() {
         let mut world = world_with_night_mode(is_sticky);
         world.call("1001", "*280");
         world.advance(4 * HOUR);
-        assert_eq!(is_lit(&world), is_sticky);
+        assert_eq!(is_blf_on(&world), is_sticky);
         world.advance(18 * HOUR);
         world.call("1001", "*280");
-        assert!(!is_lit(&world), "opened an hour early");
+        assert!(!is_blf_on(&world), "opened an hour early");
         world.advance(11 * HOUR);
-        assert!(is_lit(&world), "closed as scheduled");
+        assert!(is_blf_on(&world), "closed as scheduled");
     }
 }

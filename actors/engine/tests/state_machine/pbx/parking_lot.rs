@@ -4,12 +4,12 @@ use strowger_model::call::Cause;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Observation, Reply};
 use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::feature_code_result::FeatureCodeReport;
-use strowger_model::ivr::speech::Language;
 use strowger_model::limits;
 use strowger_model::pbx::parking::ParkSpec;
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{World, answered, ended, held, site};
 use crate::pbx::blf::{subscribe, was_woken};
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer, transfer_status};

@@ -10,7 +10,7 @@ use strowger_model::limits;
 use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::site::Site;
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{World, answered, ended, expect_rejection, held, site};
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer, transfer_status, transfers};
 

@@ -9,7 +9,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::Site;
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{Phone, World, held, site, tenant};
 
 /// Phones at 1001 to 1006.

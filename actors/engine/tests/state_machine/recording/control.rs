@@ -5,7 +5,7 @@ use strowger_model::call::reconcile::{Audio, Effect, reconcile_plan};
 use strowger_model::command::{Action, Command, Dial, Observation, RecordingChange, Rejection, Reply};
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName, RecordingId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits::{DAY_MS, RECORDING_OPT_OUT_MS, REVIEWS_PER_AGENT};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::archive::ArchiveObject;
@@ -13,7 +13,7 @@ use strowger_model::recording::{AudioReplica, RecordedLegs, RecordingRow, Sealed
 use strowger_model::site::{NumberSpec, RecordRule, RoomSpec, Site, Target};
 use strowger_state::Wake;
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{World, agent_key, expect_rejection, held, site, tenant};
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, refer};
 

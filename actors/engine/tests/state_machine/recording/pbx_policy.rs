@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strowger_model::command::Observation;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{BlobId, CallId, Extension, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;

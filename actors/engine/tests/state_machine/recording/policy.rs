@@ -8,7 +8,7 @@ use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::site::{CampaignSpec, ClientSpec, RecordRule, Site};
 
 use crate::acd::callback;
-use crate::call::join;
+use crate::call::attended_transfer;
 use crate::crm::{cases, customers};
 use crate::harness::World;
 use crate::ivr::menu;
@@ -168,7 +168,7 @@ fn hand_over(world: &mut World, call: CallId, handover: Handover) -> CallId {
             let consult = world.call("1001", to);
             answer_all(world, consult);
             let other = (consult, world.caller_leg(consult));
-            join::attended_transfer(world, (call, amy), other);
+            attended_transfer::attended_transfer(world, (call, amy), other);
         }
         Handover::Consult(to) => {
             world.act(Action::Consult { call, to: to.into(), by });

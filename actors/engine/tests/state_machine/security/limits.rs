@@ -7,7 +7,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, ConfirmationTone, DesiredLegState};
 use strowger_model::command::{Action, CallArrived, Command, Observation, Reply};
 use strowger_model::ids::{CallId, Extension, HoursName, LegId, TrunkName};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::pbx::business_hours::{HoursSpec, Span};
 use strowger_model::security::spending::{Limit, Payer, SpendingRow};
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};

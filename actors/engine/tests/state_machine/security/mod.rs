@@ -3,8 +3,8 @@
 pub(crate) mod access;
 mod bans;
 mod encryption;
-mod forged_calls;
 mod guests;
 mod limits;
-mod ownership;
+mod reused_names;
+mod spoofed_calls;
 mod users;

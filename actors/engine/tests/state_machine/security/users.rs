@@ -11,7 +11,7 @@ use strowger_model::security::user::{
 use strowger_model::site::{ClientSpec, Site};
 
 use crate::harness::{World, agent_key, flow, site, tenant};
-use crate::operations::removed::roll_back;
+use crate::operations::removed_objects::roll_back;
 
 const STALE: Reply = Reply::Refused(Rejection::Stale);
 

@@ -19,7 +19,7 @@ use strowger_model::site::{CampaignSpec, ClientSpec, OutcomeRule, RecordRule, Si
 use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::transcript::TranscriptRow;
 
-use crate::call::join;
+use crate::call::attended_transfer;
 use crate::clients::statements;
 use crate::crm::cases;
 use crate::harness::{World, tenant};
@@ -166,11 +166,11 @@ fn hand_to_dan(world: &mut World, call: CallId, amy: LegId, handover: Handover) 
         }
         Handover::SecondLine => {
             let (other, line, _) = establish_call(world, "1001", &to);
-            join::attended_transfer(world, (call, amy), (other, line));
+            attended_transfer::attended_transfer(world, (call, amy), (other, line));
         }
         Handover::SecondLineReversed => {
             let (other, line, _) = establish_call(world, "1001", &to);
-            join::attended_transfer(world, (other, line), (call, amy));
+            attended_transfer::attended_transfer(world, (other, line), (call, amy));
         }
         Handover::MergeAndLeave => {
             act(world, call, Action::Consult { call, to, by });

@@ -6,7 +6,7 @@ use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::pbx::parking::ParkSpec;
 use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{START_MS, World, agent_key, held, queue_key, site};
 use crate::pbx::transfer::{establish_call, hang_up, refer};
 use crate::rows::Replica;

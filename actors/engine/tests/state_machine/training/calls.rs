@@ -4,7 +4,7 @@ use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Command, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId, LegId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::ScenarioSpec;
 use strowger_model::training::TrainingRow;
 

@@ -6,7 +6,7 @@ use strowger_model::limits::DAY_MS;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{RecordRule, TranscriptionSpec};
 use strowger_model::transcript::card::mask_card_data;
-use strowger_model::transcript::text::{Phrase, TranscriptTokens, mask_digits};
+use strowger_model::transcript::phrase_match::{Phrase, TranscriptTokens, mask_digits};
 use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
 use crate::crm::erasure::{erasure_id, finish_erasure, request_erasure};

@@ -1,6 +1,6 @@
 //! Voicemail: deposit, storage, and retrieval by owners and agents.
 
-mod office;
+mod pbx_features;
 
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::call::cdr::{AnsweredBy, CdrDirection};
@@ -8,8 +8,8 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Command, Dial, Observation, Reply, VoicemailChange};
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::AudioReplica;

@@ -4,7 +4,7 @@ use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::HotDesk;
 use crate::call::stages::playback::PlaybackAudio;
-use crate::ivr::speech::Announcement;
+use crate::ivr::announcement::Announcement;
 
 impl PlaybackAudio for HotDesk {
     fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {

@@ -6,7 +6,7 @@ use crate::call::stage::{OutageNotice, Stage};
 use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
-use crate::ivr::speech::{Announcement, DtmfDigit, QueueAnnouncement};
+use crate::ivr::announcement::{Announcement, DtmfDigit, QueueAnnouncement};
 
 impl StageView for OutageNotice {
     fn state(&self, _call: &CallRow) -> CallState {

@@ -1,7 +1,7 @@
 //! Failure treatment methods of call rows.
 
 use crate::call::CallRow;
-use crate::ivr::speech::Language;
+use crate::ivr::announcement::Language;
 use crate::site::Site;
 
 impl CallRow {

@@ -16,7 +16,7 @@ use crate::crm::record::read_record;
 use crate::ids::{AccountId, CampaignName, LookupName, RecordId, WebhookName};
 use crate::ivr::flow::lookup::placeholders;
 use crate::operations::job::{Job, JobKind, QueueId};
-use crate::outbound::recipient::render_template;
+use crate::outbound::personalisation::render_template;
 use crate::ports::RowsRead;
 use crate::site::Site;
 use crate::time::TimeMs;

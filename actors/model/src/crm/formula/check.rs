@@ -6,7 +6,7 @@ use super::ast::{AggregateExpr, AggregateFn, ArithOp, ArithStep, CompareOp, Comp
 use super::number::Number;
 use super::value::{Value, quoted, truncate};
 use super::{FormulaError, FormulaSchema, Type};
-use crate::nearest::nearest;
+use crate::suggestion::nearest;
 
 pub(super) fn check_value(root: &ExprNode, schema: &dyn FormulaSchema) -> Vec<FormulaError> {
     let mut checker = Checker::new(schema);

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 use jiff::{SignedDuration, civil};
 
-use crate::ivr::value::parse_date;
+use crate::ivr::spoken_value::parse_date;
 use crate::site::local_ms;
 use crate::time::TimeMs;
 

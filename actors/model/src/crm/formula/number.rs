@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ivr::value::{parse_decimal, split_currency, split_sign};
+use crate::ivr::spoken_value::{parse_decimal, split_currency, split_sign};
 
 const DECIMAL_PLACES: u32 = 6;
 /// One, in millionths.

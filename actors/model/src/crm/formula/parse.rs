@@ -11,7 +11,7 @@ use super::lexer::{COMMA_HINT, FormulaToken, SpannedToken, is_keyword, tokenize}
 use super::number::Number;
 use super::value::{Value, truncate};
 use crate::limits;
-use crate::nearest::nearest;
+use crate::suggestion::nearest;
 
 pub(super) struct ParsedFormula {
     pub root: ExprNode,

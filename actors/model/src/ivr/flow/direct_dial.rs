@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
 use crate::ids::Extension;
-use crate::ivr::speech::{Announcement, DtmfDigit};
+use crate::ivr::announcement::{Announcement, DtmfDigit};
 use crate::limits;
 use crate::site::{AttendantSpec, FlowStep, IvrTarget, Script, Site, Target};
 

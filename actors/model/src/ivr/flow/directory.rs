@@ -4,10 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
 use crate::ids::Extension;
+use crate::ivr::announcement::Announcement;
 use crate::ivr::keypad::{name_matches, spelling};
-use crate::ivr::speech::Announcement;
-use crate::ivr::text::SpokenPart;
-use crate::ivr::value::ValueKind;
+use crate::ivr::spoken_value::ValueKind;
+use crate::ivr::tts_template::SpokenPart;
 use crate::limits;
 use crate::site::{DirectoryStep, ExtensionSpec, FlowStep, Site};
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use super::direct_dial::DirectDial;
 use super::secure_dtmf::SecretDigits;
 use super::{ExpectedInput, MenuAnswer};
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::limits;
 
 /// Ends multi-digit input before the inter-digit timeout, and ends a recording.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::dtmf::TERMINATOR;
 use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun, Trigger};
 use crate::ids::RecordingId;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::site::{FlowStep, Prompt, RecordStep, Site};
 
 /// The digit that plays the recording back.

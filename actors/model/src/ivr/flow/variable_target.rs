@@ -5,7 +5,7 @@ use super::lookup::{expand_bounded, placeholders};
 use super::{IvrAction, ScriptRun, Trigger};
 use crate::call::{Cause, Disposition};
 use crate::ids::{MailboxName, QueueName};
-use crate::ivr::speech::{Announcement, CallFailure};
+use crate::ivr::announcement::{Announcement, CallFailure};
 use crate::site::{CollectSpec, DigitRule, FlowStep, IvrTarget, MailboxOwner, Script, Site, Target, VariableTarget};
 
 impl ScriptRun {

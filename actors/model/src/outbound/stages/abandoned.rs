@@ -5,7 +5,7 @@ use crate::call::stage::{AbandonMessage, AbandonStep, Stage};
 use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
-use crate::ivr::speech::{Announcement, DtmfDigit};
+use crate::ivr::announcement::{Announcement, DtmfDigit};
 use crate::time::TimeMs;
 
 /// The digit that the prompt `opt-out-offer` names.

@@ -4,7 +4,7 @@ use crate::call::CallRow;
 use crate::call::stage::Preview;
 use crate::call::stages::StageView;
 use crate::call_state::CallState;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 
 pub const DIAL_DIGIT: char = '1';
 

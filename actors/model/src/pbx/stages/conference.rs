@@ -29,7 +29,7 @@ impl StageView for Conference {
             return Audio::Silence;
         }
         if let Some(room) = &self.moderation {
-            if let Some(prompt) = room.seats.get(&leg.id).and_then(|seat| seat.prompt) {
+            if let Some(prompt) = room.participants.get(&leg.id).and_then(|seat| seat.prompt) {
                 return Audio::Say(room.language, prompt);
             }
             if room.is_waiting {
@@ -139,9 +139,9 @@ impl CallRow {
             matching.for_each(|id| *id = new);
         }
         if let Some(room) = self.moderation_mut()
-            && let Some(seat) = room.seats.remove(&old)
+            && let Some(seat) = room.participants.remove(&old)
         {
-            room.seats.insert(new, seat);
+            room.participants.insert(new, seat);
         }
     }
 

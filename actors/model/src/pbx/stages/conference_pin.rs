@@ -5,7 +5,7 @@ use crate::call::stage::{Conference, ConferencePin};
 use crate::call::stages::StageView;
 use crate::call::{CallRow, Cause, ConfirmationTone, LegRow};
 use crate::call_state::CallState;
-use crate::ivr::speech::Announcement;
+use crate::ivr::announcement::Announcement;
 use crate::site::parse_personal_room;
 
 impl StageView for ConferencePin {

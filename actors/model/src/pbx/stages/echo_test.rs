@@ -5,7 +5,7 @@ use crate::call::stage::EchoTest;
 use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
-use crate::ivr::speech::Announcement;
+use crate::ivr::announcement::Announcement;
 
 impl StageView for EchoTest {
     fn state(&self, _call: &CallRow) -> CallState {

@@ -5,7 +5,7 @@ use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{RecordingPlayback, Stage};
 use crate::call::stages::playback::PlaybackAudio;
 use crate::ids::RecordingId;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::limits;
 use crate::time::TimeMs;
 

@@ -7,7 +7,7 @@ use crate::call::stage::{Stage, TrainingTurn};
 use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
-use crate::ivr::speech::DtmfDigit;
+use crate::ivr::announcement::DtmfDigit;
 use crate::recording::RecordedLegs;
 
 impl StageView for TrainingTurn {

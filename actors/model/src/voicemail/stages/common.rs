@@ -4,8 +4,8 @@ use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Stage, VoiceCapture};
 use crate::ids::MailboxName;
+use crate::ivr::announcement::DtmfDigit;
 use crate::ivr::flow::ExpectedInput;
-use crate::ivr::speech::DtmfDigit;
 use crate::voicemail::mailbox::{CallerRecording, MailboxAudio, VoicemailKey};
 
 /// The DTMF digit that ends a recording.

@@ -14,7 +14,7 @@ use strowger_planning::{local_time, period};
 
 use super::{charts, print_list, print_notes};
 use crate::cli::Session;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -92,7 +92,7 @@ impl ForecastArgs {
 #[derive(Debug, clap::Args)]
 pub struct FormatArgs {
     /// Read a column, given by heading or number, as start, date or calls. Repeatable
-    #[arg(long, value_name = "COLUMN=FIELD", value_parser = table::parse_mapping)]
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = table_import::parse_mapping)]
     map: Vec<(String, String)>,
     /// Sheet of the workbook; by default the visible one with matching columns
     #[arg(long, value_name = "NAME")]
@@ -134,7 +134,7 @@ impl FormatArgs {
         if table.ignored().is_empty() {
             print_notes(&table.notes);
         } else {
-            table::report(&table);
+            table_import::report(&table);
         }
         Ok(series)
     }
@@ -158,8 +158,8 @@ pub(in crate::cli) fn run(
         let from = from.as_deref().map(parse_date).transpose()?;
         let request = Request { from, days, backtest: args.backtest, zone: args.timezone.clone() };
         let series = args.format.read(file, args.timezone.as_ref(), args.queue.as_deref())?;
-        let forecast =
-            forecast::forecast(&series, &holidays, &request).map_err(|error| table::failure("SW0890", file, error))?;
+        let forecast = forecast::forecast(&series, &holidays, &request)
+            .map_err(|error| table_import::failure("SW0890", file, error))?;
         (forecast, file.file_name().unwrap_or_default().display().to_string())
     } else {
         let dates: Vec<String> = holidays.keys().map(Date::to_string).collect();

@@ -10,7 +10,7 @@ use strowger_planning::shifts;
 
 use super::{charts, parse_fraction, print_list, print_notes};
 use crate::cli::Session;
-use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::table_import::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -100,7 +100,7 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
     let table = args.open(&shifts::schema(), &options)?;
     let zone = TimeZone::get(&options.locale.timezone).unwrap_or(TimeZone::UTC);
     let shifts = shifts::read(&table, Some(&zone)).map_err(|error| args.failure(error))?;
-    table::report(&table);
+    table_import::report(&table);
     let shifts = shifts.into_iter().map(|shift| NewShift {
         agent: shift.agent,
         start: shift.start.to_string(),
@@ -108,13 +108,13 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
         activity: shift.activity,
         line: Some(shift.line),
     });
-    let summary: Value = table::send(
+    let summary: Value = table_import::send(
         session,
         &ops::shift_import().json(),
         &ShiftImport { shifts: shifts.collect(), dry_run: args.dry_run },
     )
     .map_err(|failure| as_file_error(args, failure))?;
-    table::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
+    table_import::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
 }
 
 /// Reports a line that the node has rejected like any other error in the file.

@@ -7,7 +7,7 @@ use strowger_formats::table::pbx::{self, User};
 use strowger_formats::table::{Error, Options, Table};
 
 use crate::cli::pbx::atomic_import;
-use crate::cli::table;
+use crate::cli::table_import;
 use crate::error::Failure;
 
 /// Minimum number of digits in a DID.
@@ -92,7 +92,7 @@ impl ExtensionRoster {
 
     /// Reads an extension table, in which passwords are optional.
     pub(super) fn read(path: &Path, options: &Options) -> Result<Self, Failure> {
-        let failure = |error| table::failure("SW0904", path, error);
+        let failure = |error| table_import::failure("SW0904", path, error);
         let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options).map_err(failure)?;
         table.require(&["extension"]).map_err(failure)?;
         let (mut listed, mut seen) = (Vec::new(), BTreeSet::new());

@@ -8,7 +8,7 @@ use strowger_api::ReportingCopy;
 use strowger_cluster::RequestPriority;
 use strowger_model::encoding;
 use strowger_model::ids::NodeId;
-use strowger_platform::peer::REPORTING;
+use strowger_platform::peer_rpc::REPORTING;
 
 use super::Analytics;
 

@@ -34,8 +34,8 @@ struct Origin {
 
 struct Tracer {
     origins: HashMap<String, Origin>,
-    /// The words of the statement, and so of its literals.
-    words: BTreeSet<String>,
+    /// The normalised words of the SQL text, including those inside its string literals.
+    sql_words: BTreeSet<String>,
     is_aggregate: bool,
 }
 
@@ -80,7 +80,7 @@ impl Tracer {
     fn new(sql: &str, rows: &[Vec<Value>]) -> Option<Self> {
         let mut tracer = Self {
             origins: HashMap::new(),
-            words: normalise(sql).split(' ').map(str::to_owned).collect(),
+            sql_words: normalise(sql).split(' ').map(str::to_owned).collect(),
             is_aggregate: is_aggregate(sql),
         };
         for cell in rows.iter().flatten() {
@@ -170,7 +170,7 @@ impl Tracer {
         let rest: String = words
             .iter()
             .enumerate()
-            .filter(|(index, word)| !matched.contains(index) && !self.words.contains(**word))
+            .filter(|(index, word)| !matched.contains(index) && !self.sql_words.contains(**word))
             .map(|(_, word)| *word)
             .collect();
         (rest.len() <= STATISTIC_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit())).then_some(origins)

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
-use super::{Job, dialect, limits, text, views};
+use super::{Job, dialect_hints, lexer, limits, views};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueryError {
@@ -49,11 +49,11 @@ impl QueryError {
             ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Self::Corrupt,
             ErrorCode::Unknown | ErrorCode::TypeMismatch | ErrorCode::AuthorizationForStatementDenied => {
                 // SQLite reports no offset for an unknown table.
-                let table = || text::find(&job.sql, what.strip_prefix("no such table: ")?);
-                let position = offset.or_else(table).and_then(|offset| text::position(&job.sql, offset));
+                let table = || lexer::find(&job.sql, what.strip_prefix("no such table: ")?);
+                let position = offset.or_else(table).and_then(|offset| lexer::position(&job.sql, offset));
                 let next = match suggestion(&what, &job.sql) {
                     Some(name) => format!("did you mean {name}?"),
-                    None => dialect::sqlite_equivalent(&what, &job.sql)
+                    None => dialect_hints::sqlite_equivalent(&what, &job.sql)
                         .unwrap_or("correct the SQL; `strowger query --schema [TABLE]` lists tables and columns")
                         .to_owned(),
                 };
@@ -69,7 +69,7 @@ fn suggestion(what: &str, sql: &str) -> Option<String> {
     let name = name.rsplit('.').next()?;
     let known: Vec<&str> = match kind {
         "table" => views::tables().map(|table| table.name).collect(),
-        "column" => text::tables_in(sql)
+        "column" => lexer::tables_in(sql)
             .flat_map(views::columns)
             .map(|column| column.name)
             .filter(|known| *known != name)

@@ -1,13 +1,13 @@
 //! Untrusted, read-only SQL on the reporting database. `docs/internals/sql-sandbox.md` has the design.
 
-mod dialect;
+mod dialect_hints;
 mod error;
 mod functions;
+mod lexer;
 pub mod limits;
 mod math;
 pub mod process;
 mod sandbox;
-mod text;
 mod viewer;
 mod views;
 
@@ -24,11 +24,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strowger_model::time::TimeMs;
 
-pub use self::dialect::dialect_warnings;
+pub use self::dialect_hints::dialect_warnings;
 pub use self::error::QueryError;
+pub use self::lexer::audit_text;
+pub(crate) use self::lexer::{columns_in, is_aggregate, tables_in};
 pub use self::sandbox::{execute, execute_on};
-pub use self::text::audit_text;
-pub(crate) use self::text::{columns_in, is_aggregate, tables_in};
 pub use self::viewer::{Masking, NameRanges, RowFilter, Viewer};
 pub use self::views::{columns, tables};
 use crate::tables::format_time;

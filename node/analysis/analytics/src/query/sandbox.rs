@@ -16,7 +16,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, Statement};
 use serde_json::Value;
 
-use super::{Job, PERIOD_PARAMETERS, QueryError, Rows, functions, limits, text, views};
+use super::{Job, PERIOD_PARAMETERS, QueryError, Rows, functions, lexer, limits, views};
 
 /// Virtual machine instructions between two checks of the deadline.
 const PROGRESS_STEPS: i32 = 10_000;
@@ -65,7 +65,7 @@ pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
 }
 
 fn compile(job: &Job) -> Result<Rows, QueryError> {
-    text::check(&job.sql)?;
+    lexer::check(&job.sql)?;
     let mut db = Connection::open_in_memory().map_err(|error| setup_failure(error, job))?;
     let schema = format!("PRAGMA temp_store = MEMORY; {}", views::empty_views());
     let accesses = restrict(&mut db, job, &schema).map_err(|error| setup_failure(error, job))?;

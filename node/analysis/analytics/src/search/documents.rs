@@ -9,7 +9,7 @@ use strowger_model::crm::{Case, Customer, Interaction, Record, lead};
 use strowger_model::number::E164;
 use strowger_model::ports::RowsRead;
 use strowger_model::recording::RecordingRow;
-use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::statistics::counted_event::DrillDownStat;
 use strowger_model::transcript::{Speaker, TranscriptRow};
 
 use super::terms::{Document, Field, Zone};

@@ -149,7 +149,7 @@ pub(super) fn names(db: &Connection, field: Field) -> Result<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_model::transcript::text::Phrase;
+    use strowger_model::transcript::phrase_match::Phrase;
 
     use super::*;
     use crate::search::Zone;

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Write};
 
 use strowger_model::ids::CallId;
 use strowger_model::number::DIGITS_MIN;
-use strowger_model::transcript::text::{Phrase, normalise};
+use strowger_model::transcript::phrase_match::{Phrase, normalise};
 
 /// The length of the n-grams of digits, which is also how many digits a masked number shows.
 pub const GRAM: usize = 4;

@@ -13,7 +13,7 @@ use crate::feed::{ReportingDbError, limits};
 
 /// Detects whether another process has changed, replaced or deleted a file.
 #[derive(Default, PartialEq, Eq)]
-pub(super) struct Stamp {
+pub(super) struct FileFingerprint {
     inodes: [Option<u64>; 3],
     contents: [Option<(u64, i64, i64)>; 2],
 }
@@ -96,9 +96,9 @@ impl Files {
         file_size(&self.wal)
     }
 
-    pub fn stamp(&self) -> Stamp {
+    pub fn fingerprint(&self) -> FileFingerprint {
         let [database, wal, shm] = [&self.database, &self.wal, &self.shm].map(|path| fs::metadata(path).ok());
-        Stamp {
+        FileFingerprint {
             inodes: [&database, &wal, &shm].map(|file| file.as_ref().map(MetadataExt::ino)),
             // Readers write to the shared memory.
             contents: [database, wal].map(|file| file.map(|file| (file.len(), file.mtime(), file.mtime_nsec()))),

@@ -74,7 +74,7 @@ impl SqliteReplica {
             let writer = slot.as_mut().ok_or(ReportingDbError::Behind)?;
             let purged = purge.step(&writer.db);
             let truncated = truncate_wal(&writer.db);
-            writer.stamp = self.files.stamp();
+            writer.fingerprint = self.files.fingerprint();
             if truncated.and(purged)? {
                 return Ok(());
             }

@@ -22,7 +22,7 @@ use strowger_model::site::Site;
 use strowger_platform::disk::DiskSpace;
 use strowger_state::SharedState;
 
-use self::files::{Files, Stamp};
+use self::files::{FileFingerprint, Files};
 use self::sink::SqliteSink;
 use crate::feed::{self, Batch, Checkpoint, Progress, ReportingDbError, limits};
 use crate::health::Health;
@@ -57,7 +57,7 @@ struct Writer {
     db: Connection,
     /// May be ahead of the stored checkpoint, by entries that changed no source row.
     checkpoint: Checkpoint,
-    stamp: Stamp,
+    fingerprint: FileFingerprint,
 }
 
 impl SqliteReplica {
@@ -119,7 +119,7 @@ impl SqliteReplica {
             result => result,
         };
         if let Some(writer) = slot {
-            writer.stamp = self.files.stamp();
+            writer.fingerprint = self.files.fingerprint();
         }
         let bytes = self.files.bytes();
         let mut health = self.health.lock();
@@ -172,8 +172,8 @@ impl SqliteReplica {
         let existed = self.files.database.exists();
         if slot.is_none() && existed {
             let db = self.files.open()?;
-            let stamp = Stamp::default();
-            *slot = sink::load(&db, self.identity())?.map(|checkpoint| Writer { db, checkpoint, stamp });
+            let fingerprint = FileFingerprint::default();
+            *slot = sink::load(&db, self.identity())?.map(|checkpoint| Writer { db, checkpoint, fingerprint });
         }
         let usable = slot.take().filter(|writer| {
             let Checkpoint { cursor, seen, .. } = writer.checkpoint;
@@ -196,13 +196,13 @@ impl SqliteReplica {
             sink::save(&transaction, &checkpoint)?;
         }
         transaction.commit()?;
-        let stamp = Stamp::default();
-        Ok(slot.insert(Writer { db, checkpoint, stamp }))
+        let fingerprint = FileFingerprint::default();
+        Ok(slot.insert(Writer { db, checkpoint, fingerprint }))
     }
 
     /// The writer's cache would hide external modifications of the files.
     fn discard_if_modified(&self, slot: &mut Option<Writer>) -> Result<(), ReportingDbError> {
-        if slot.as_ref().is_none_or(|writer| writer.stamp == self.files.stamp()) {
+        if slot.as_ref().is_none_or(|writer| writer.fingerprint == self.files.fingerprint()) {
             return Ok(());
         }
         self.discard(slot, "another program changed or deleted its files")

@@ -6,7 +6,7 @@ use strowger_model::conversation::Medium;
 use strowger_model::ids::{ClientName, QueueName, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::security::ownership::OwnershipHistory;
-use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::counted_event::OutcomeCounters;
 use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject};
 use strowger_model::statistics::statement::{BillingTerms, StatementBuilder};
 use strowger_model::time::TimeMs;

@@ -34,7 +34,7 @@ use strowger_model::statistics::counters::{
 };
 use strowger_model::time::TimeMs;
 use strowger_state::State;
-use strowger_state::statistics::count;
+use strowger_state::statistics::intervals;
 
 use self::per_client::{Counters, PerClientCounters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
@@ -266,7 +266,7 @@ fn in_progress_time(state: &State, tenant: &TenantId, subject: &Subject, now: Ti
         return Vec::new();
     };
     let agent = state.agents.get(&(tenant.clone(), agent.clone()));
-    agent.map_or_else(Vec::new, |agent| count::uncounted_time(agent, now))
+    agent.map_or_else(Vec::new, |agent| intervals::uncounted_time(agent, now))
 }
 
 /// Live statistics.

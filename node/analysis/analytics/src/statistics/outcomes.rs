@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_api::OutcomeCount;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::counted_event::OutcomeCounters;
 use strowger_model::statistics::counters::Subject;
 use strowger_model::time::TimeMs;
 

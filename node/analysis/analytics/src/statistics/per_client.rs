@@ -5,7 +5,7 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::ownership::OwnershipHistory;
-use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::counted_event::OutcomeCounters;
 use strowger_model::statistics::counters::{StatsCounters, Subject, interval_key};
 use strowger_model::statistics::per_client::QueueOwners;
 use strowger_model::time::TimeMs;

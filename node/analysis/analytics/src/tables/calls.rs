@@ -116,7 +116,7 @@ contact_table! {
         is_withheld: Boolean = cdr.is_withheld,
         /// An erasure has removed the person's numbers, customer, campaign and call data.
         is_erased: Boolean = cdr.is_erased,
-        _digest: Text = serde_json::to_string(&crate::digest::CallDigest::new(cdr, || contact.customer.clone())).ok(),
+        _digest: Text = serde_json::to_string(&crate::cdr_summary::CallDigest::new(cdr, || contact.customer.clone())).ok(),
         _cdr_id: Integer = cdr.id.0,
         _period: Integer = period_key(cdr.started_at, cdr.ended_at),
     }

@@ -4,7 +4,7 @@ use std::iter::once;
 
 use strowger_model::call::data::is_private;
 use strowger_model::outbound::list::LeadList;
-use strowger_model::outbound::recipient::{EMAIL, is_address_key};
+use strowger_model::outbound::personalisation::{EMAIL, is_address_key};
 use strowger_model::outbound::task::{Attempt, Task};
 
 use super::value::{json_array, json_object};

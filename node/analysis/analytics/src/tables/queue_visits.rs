@@ -4,7 +4,7 @@ use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, QueueExit};
 use strowger_model::ids::AgentId;
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::{StatsCounters, StatsEvent};
 
 use super::contacts::Contact;

@@ -106,7 +106,8 @@ fn daily_changes(values: &[(usize, f64)], days: usize, width: f64) -> Vec<f64> {
     let smoothed = (0..days).map(|day| {
         let at = cleaned.partition_point(|point| point.0 < day);
         let near = &cleaned[at.saturating_sub(radius)..cleaned.len().min(at + radius)];
-        // The floor bridges closures.
+        // The minimum weight keeps the mean defined during a long closure, when all samples are so distant that their
+        // Gaussian weights vanish.
         weighted_mean(
             near.iter().map(|(other, value)| (gaussian(day.abs_diff(*other) as f64, width).max(1e-9), *value)),
             0.0,

@@ -5,7 +5,7 @@
 use jiff::civil::Date;
 
 use super::history::{History, YEAR_DAYS};
-use super::structure::Structure;
+use super::structural_effects::Structure;
 use super::{decay, gaussian, median, robust_deviation, weekday, weighted_mean};
 use crate::local_time::days_between;
 

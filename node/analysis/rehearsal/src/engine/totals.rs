@@ -8,7 +8,7 @@ use strowger_model::ids::{CampaignName, QueueName};
 use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
-use strowger_state::statistics::count::uncounted_time;
+use strowger_state::statistics::intervals::uncounted_time;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {

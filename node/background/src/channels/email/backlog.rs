@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use tokio::time::Instant;
 
 use super::cursor::Cursor;

@@ -11,7 +11,7 @@ use jiff::civil::Date;
 use strowger_model::conversation::{MailImport, MailPass, read};
 use strowger_model::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
 use strowger_model::time::TimeMs;
-use strowger_platform::failure::{Backoff, redact};
+use strowger_platform::external_error::{Backoff, redact};
 use strowger_service::conversation;
 use strowger_state::tables::conversations::CLOSED_CONVERSATION;
 use tokio::time::Instant;
@@ -20,7 +20,7 @@ use super::cursor::{Cursor, Position};
 use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
-use super::replay::{ErasedSenders, ReplayStatus};
+use super::reimport::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
 use crate::channels::connector::{Session, error_text};
 use crate::channels::limits;
@@ -319,7 +319,8 @@ impl CatchUp {
         if kind == Kind::History {
             return Ok(());
         }
-        import::set_aside(&self.session, Vec::new(), &position(cursor, uid), format!("cannot download UID {uid}")).await
+        import::quarantine(&self.session, Vec::new(), &position(cursor, uid), format!("cannot download UID {uid}"))
+            .await
     }
 
     async fn commit(&mut self) -> Result<(), String> {

@@ -141,7 +141,7 @@ fn references(session: &Session, reply: &Message) -> Option<String> {
     let mut earlier = (1..=last)
         .rev()
         .filter_map(|seq| read::message(&*rows, MessageId { seq, ..id }))
-        .filter(|message| envelope.is_side || !message.content.envelope.is_side);
+        .filter(|message| envelope.is_side_thread || !message.content.envelope.is_side_thread);
     earlier.find_map(|mut message| match message.sender {
         MessageSender::Customer => message.content.headers.remove("thread"),
         MessageSender::Agent(_) | MessageSender::Automatic | MessageSender::Note(_) => (message.id.seq == 1

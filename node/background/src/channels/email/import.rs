@@ -1,5 +1,5 @@
-//! Commits a downloaded e-mail as a message, bounce, spam or history, or sets it aside. Errors are transient and do not
-//! advance the cursor.
+//! Commits a downloaded e-mail as a message, bounce, spam or history, or quarantines it. Errors are transient and do
+//! not advance the cursor.
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use strowger_platform::operator_error::code;
 use strowger_service::conversation;
 use strowger_service::error::ApiError;
 
-use super::automatic::Origin;
+use super::auto_generated::Origin;
 use super::cursor::Position;
 use super::imap::{Imap, ListedMessage, Refusable};
 use super::parse::{self, Email};
-use super::replay::{self, ReplayStatus};
+use super::reimport::{self, ReplayStatus};
 use super::rules::{self, Verdict};
 use super::{address, mime, thread, unsubscribe};
 use crate::channels::attachment::File;
@@ -50,7 +50,7 @@ pub(super) enum Outcome {
     /// Stored in part, so it stays unread.
     Incomplete,
     Duplicate,
-    /// Set aside, unless it is history.
+    /// Quarantined, unless it is history.
     Unreadable,
     Skipped,
     TooOld,
@@ -114,7 +114,7 @@ pub(super) async fn import(
     if matches!(purpose, Purpose::History(_)) {
         tracing::warn!(account = %session.id, uid = position.uid, reason, "skipped an unreadable e-mail in the history import");
     } else {
-        set_aside(session, download.raw.clone(), position, format!("{reason} (UID {})", position.uid)).await?;
+        quarantine(session, download.raw.clone(), position, format!("{reason} (UID {})", position.uid)).await?;
     }
     Ok(Outcome::Unreadable)
 }
@@ -210,7 +210,7 @@ async fn commit(
     upload(session, &mut message, email.files, download).await?;
     match conversation::receive(context, message).await {
         Ok(reply) if replay_status == ReplayStatus::Read && !reply.duplicate => {
-            replay::warn_agent(session, reply.message).await
+            reimport::warn_agent(session, reply.message).await
         }
         Ok(reply) if may_acknowledge && !is_atomic => auto_reply(session, reply.message).await,
         Ok(_) => {}
@@ -254,8 +254,8 @@ async fn upload(
     inbound::attach(context, &mut message.content, files).await
 }
 
-/// Sets a message aside as an import problem, with the sender and subject if its header is parseable.
-pub(super) async fn set_aside(
+/// Quarantines a message as an import problem, with the sender and subject if its header is parseable.
+pub(super) async fn quarantine(
     session: &Session,
     raw: Vec<u8>,
     position: &Position,

@@ -1,7 +1,7 @@
 //! The e-mail channel: IMAP inbound, SMTP outbound.
 
 mod address;
-mod automatic;
+mod auto_generated;
 mod backlog;
 mod bounce;
 mod catch_up;
@@ -9,13 +9,13 @@ mod compose;
 mod cursor;
 mod dates;
 mod encoding;
+mod folder_sync;
 pub(crate) mod html;
 mod imap;
 mod import;
-mod mailbox;
 mod mime;
 mod parse;
-mod replay;
+mod reimport;
 mod rules;
 mod smtp;
 mod thread;
@@ -43,7 +43,7 @@ pub(crate) async fn run(session: &Session) {
             // The node may not have applied the hold yet.
             tokio::select! {
                 () = session.context.until(is_held) => {}
-                () = Box::pin(session.supervise(mailbox::Receiver::default())) => {}
+                () = Box::pin(session.supervise(folder_sync::Receiver::default())) => {}
             }
         }
     };

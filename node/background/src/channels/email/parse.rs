@@ -8,7 +8,7 @@ use strowger_model::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BY
 use strowger_platform::mail_server::is_address;
 use strowger_service::conversation::preview::sniffed_type;
 
-use super::automatic::Origin;
+use super::auto_generated::Origin;
 use super::bounce::DsnReport;
 use super::mime::{self, label};
 use crate::channels::attachment::File;
@@ -33,7 +33,7 @@ pub(super) struct Email {
     pub report: Option<DsnReport>,
 }
 
-/// Parses a message. The error is the reason to set it aside.
+/// Parses a message. The error is the reason to quarantine it.
 pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let (header, encoded) = mime::split(raw)?;
     let mut decoded = mime::decode(&header, encoded);

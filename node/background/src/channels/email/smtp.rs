@@ -1,7 +1,7 @@
 //! The SMTP transport of a mailbox.
 
 use strowger_model::conversation::{ConversationChange, ConversationRow, FailedRecipient, Message};
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_service::conversation;
 
 use super::compose::compose;

@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::InboundMessage;
 
-use super::automatic::Origin;
+use super::auto_generated::Origin;
 use super::parse::{Email, parse};
 
 const HTML: &str = r#"<html><head><title>hidden</title><base href="https://remote.invalid/">

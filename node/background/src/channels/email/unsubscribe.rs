@@ -5,7 +5,7 @@
 use strowger_model::conversation::{InboundMessage, InboundRouting, keywords};
 use strowger_model::ids::ClientName;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::address_key;
+use strowger_model::outbound::personalisation::address_key;
 use strowger_model::site::Web;
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;

@@ -11,7 +11,7 @@ use strowger_model::conversation::{
 use strowger_model::ids::AccountId;
 use strowger_model::number::E164;
 use strowger_model::site::{AccountSpec, Site};
-use strowger_platform::failure::Failure;
+use strowger_platform::external_error::Failure;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};
 
@@ -149,7 +149,7 @@ impl<'a> Account<'a> {
     }
 
     /// Stores unreadable data as an attachment.
-    pub async fn set_aside(self, from: &str, data: &[u8], id: Option<&str>, reason: &str) -> Result<(), ApiError> {
+    pub async fn quarantine(self, from: &str, data: &[u8], id: Option<&str>, reason: &str) -> Result<(), ApiError> {
         let mut inbound = self.inbound(from, id);
         inbound.routing = InboundRouting::SetAside(reason.to_owned());
         let file = File::new("sms.bin", "application/octet-stream", data.to_vec());

@@ -109,7 +109,7 @@ impl Callback<'_> {
             let data = self.parameter("text");
             match fields["coding"].as_str() {
                 Some("1") => {
-                    return account.set_aside(&from, &data, id.as_deref(), "binary SMS").await;
+                    return account.quarantine(&from, &data, id.as_deref(), "binary SMS").await;
                 }
                 Some("2") => text = alphabet::decode(&data, alphabet::UCS2, SmsAlphabet::Gsm).unwrap_or(text),
                 _ => {}

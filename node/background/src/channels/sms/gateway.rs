@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_model::conversation::{ConversationRow, Message};
 use strowger_model::site::{SmsAlphabet, SmsProtocol, SmsSpec};
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::http_client::{Client, Destinations, Response, oauth, parse_ca_certificates, parse_json};
 
 use super::account::Account;

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use strowger_model::site::{SmsProtocol, SmsSpec};
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::http_client::Response;
 
 use super::callback::field;

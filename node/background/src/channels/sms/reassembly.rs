@@ -27,7 +27,7 @@ pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiErro
             Some(text) => account.receive((from, row.envelope.to.clone()), text, Some(&id)).await?,
             None => {
                 let data: Vec<u8> = row.parts.values().flat_map(|part| part.data.clone()).collect();
-                account.set_aside(from, &data, Some(&id), "binary SMS").await?;
+                account.quarantine(from, &data, Some(&id), "binary SMS").await?;
             }
         }
         account.commit(SmsChange::Finished(row.id)).await?;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use strowger_model::conversation::{MessageId, MessageStatus};
-use strowger_platform::failure::{Backoff, Failure, Scope};
+use strowger_platform::external_error::{Backoff, Failure, Scope};
 use tokio::time::Instant;
 
 use super::{SmsProtocol, gateway_errors, limits};

@@ -142,7 +142,7 @@ impl Bind<'_> {
         let account = self.account;
         let Some(Delivery { is_national, from, to, coding, data, segment, id, .. }) = delivery else {
             return account
-                .set_aside(&account.normalise_address("", false), &pdu.body, None, "malformed SMPP PDU")
+                .quarantine(&account.normalise_address("", false), &pdu.body, None, "malformed SMPP PDU")
                 .await;
         };
         let from = account.normalise_address(&from, is_national);
@@ -161,7 +161,7 @@ impl Bind<'_> {
         let id = id.filter(|id| normalise(id) != "0");
         match alphabet::decode(&data, coding, account.spec.sms.alphabet) {
             Some(text) => account.receive((&from, to), text, id.as_deref()).await,
-            None => account.set_aside(&from, &data, id.as_deref(), "binary SMS").await,
+            None => account.quarantine(&from, &data, id.as_deref(), "binary SMS").await,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The scope of each SMPP `command_status` (3.4 §5.1.3; from 0x100 on, 5.0 §4.7.6).
 
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 
 use super::{limits, pdu};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_model::conversation::sms::SmsChange;
 use strowger_model::conversation::{ConversationRow, Message, MessageId};
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::operator_error::code;
 use tokio::sync::watch;
 

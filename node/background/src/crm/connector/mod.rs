@@ -4,8 +4,8 @@
 //! response to a local customer ([`mapping`]). After wrap-up, the leader writes the call to the external CRM
 //! ([`write_back`]). Pending write-backs are replicated, so they survive a node failure or a CRM outage.
 
+mod destination;
 pub mod mapping;
 pub mod message;
 pub mod screen_pop;
-mod target;
 pub mod write_back;

@@ -22,8 +22,8 @@ use strowger_service::NodeContext;
 use strowger_service::call::cdr_search;
 use strowger_service::recording::links::path_until;
 
+use super::destination::WriteBackTarget;
 use super::message::{self, message};
-use super::target::WriteBackTarget;
 use crate::crm::limits;
 use crate::delivery::dead_letters;
 use crate::delivery::http_post::WebhookMessage;

@@ -7,7 +7,7 @@ use std::time::Instant;
 use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value};
 use strowger_model::site::JsonSource;
-use strowger_platform::failure::{Backoff, Failure, Scope};
+use strowger_platform::external_error::{Backoff, Failure, Scope};
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error, parse_json};
 use strowger_platform::lookup::result::field;
 use url::Url;

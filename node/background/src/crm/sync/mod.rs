@@ -20,7 +20,7 @@ use strowger_model::limits::IMPORT_TEXT_BYTES;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{Site, SyncSpec};
 use strowger_model::time::TimeMs;
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;

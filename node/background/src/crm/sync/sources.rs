@@ -14,7 +14,7 @@ use strowger_formats::table::number::canonical;
 use strowger_formats::table::{Options, Row, Source};
 use strowger_model::site::{LookupSpec, SyncSource};
 use strowger_platform::http_client::parse_ca_certificates;
-use strowger_platform::lookup::line::{LineLookup, MALFORMED_RESPONSE, read_reply};
+use strowger_platform::lookup::line_protocol::{LineLookup, MALFORMED_RESPONSE, read_reply};
 use strowger_service::NodeContext;
 use strowger_service::crm::fields::locale;
 use strowger_site::record_kind::customer_kind;

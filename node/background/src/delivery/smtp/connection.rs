@@ -12,7 +12,7 @@ use lettre::transport::smtp::commands::{Data, Mail, Noop, Rcpt, Rset};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::Response;
 use rustls_pki_types::CertificateDer;
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 use strowger_platform::mail_server::Endpoint;
 use tokio::time::{Instant, timeout};
 

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use strowger_platform::failure::{Failure, Scope};
+use strowger_platform::external_error::{Failure, Scope};
 
 /// Postfix reports sender errors only at `RCPT`, and Exchange reports them with recipient mailbox status codes.
 const SENDER_ERRORS: &[&str] = &[

@@ -7,7 +7,7 @@ use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Tab
 use strowger_model::ids::TrunkName;
 use strowger_model::statistics::counters::{StatsCounters, permille};
 use strowger_service::view::crm::product_title;
-use strowger_site::limit::format_amount;
+use strowger_site::call_limits::format_amount;
 
 use super::Report;
 use super::cdr_totals::{CdrTotals, Outcomes, peaks};

@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::ops::{ControlFlow, Range};
 
-use strowger_analytics::digest::{self, CallDigest};
+use strowger_analytics::cdr_summary::{self, CallDigest};
 use strowger_analytics::query::RowFilter;
 use strowger_analytics::statistics::{StatsInterval, period_bounds};
 use strowger_model::call::cdr::read_cdr;
@@ -129,13 +129,13 @@ impl<'r> Pass<'r> {
         }
         analytics.catch_up(limits::OVERVIEW_CATCH_UP)?.require_complete()?;
         let db = analytics.read()?;
-        digest::scan(&db, self.start_range(), |call| self.add_call(&call))?;
+        cdr_summary::scan(&db, self.start_range(), |call| self.add_call(&call))?;
         let calls = self.categories.values().flat_map(|category| &category.calls);
         if let Some((&first, &last)) = calls.clone().min().zip(calls.max()) {
-            let candidates = digest::calls_with_records(&db, first, last)?;
+            let candidates = cdr_summary::calls_with_records(&db, first, last)?;
             self.add_products(|call| candidates.contains(call));
         }
-        self.add_segments(|id| digest::segments(&db, id))?;
+        self.add_segments(|id| cdr_summary::segments(&db, id))?;
         Ok(self)
     }
 

@@ -27,7 +27,7 @@ use strowger_api::{CallStats, ops};
 use strowger_formats::document::{Cell, Document};
 use strowger_model::clients::storage::read_storage;
 use strowger_model::ids::{ClientName, QueueName};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::limits::{DAY_MS, SL_PERCENT};
 use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::site::Site;

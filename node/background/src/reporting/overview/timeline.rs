@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_analytics::statistics::{self, StatsGrouping, StatsInterval};
 use strowger_api::CallStats;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::statistics::counters::permille;
 
 use super::{Report, Span};

@@ -11,7 +11,7 @@ use strowger_model::command::Command;
 use strowger_model::ids::{NodeId, ReportName, TenantId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::operations::job::QueueId;
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::site::{ReportFormat, ReportSchedule, ReportSubject};
 use strowger_model::time::TimeMs;
 use strowger_platform::config::MailConfig;

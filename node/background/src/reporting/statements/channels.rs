@@ -1,7 +1,7 @@
 //! The lines of a statement for each digital channel that was used.
 
 use strowger_api::StatementMetric;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::statistics::statement::Statement;
 
 use crate::reporting::format::translator;

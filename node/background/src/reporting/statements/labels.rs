@@ -4,7 +4,7 @@ use LineValue::{Calls, Ms, Permille};
 use StatementStat as Stat;
 use strowger_api::STAT_DEFINITIONS;
 use strowger_model::conversation::Medium;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::site::{PricedUnit, SlaSpec};
 use strowger_model::statistics::counters::Formula;
 use strowger_model::statistics::statement::{Statement, StatementStat};

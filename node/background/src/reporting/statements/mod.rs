@@ -21,7 +21,7 @@ use strowger_model::clients::storage::read_storage;
 use strowger_model::command::Command;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::NodeId;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::named_enum;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::score::scores;

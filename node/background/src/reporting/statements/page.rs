@@ -5,7 +5,7 @@ use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error};
 use serde_json::json;
 use strowger_api::{Statement, StatementCharge};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 
 use super::labels::{LABELS, label, translate};
 use super::view::{format_time, format_value};

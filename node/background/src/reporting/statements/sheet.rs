@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::tz::TimeZone;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 use strowger_api::{Statement, StatementCharge, StatementMetric};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 
 use super::labels::label;
 use super::page::SECTIONS;

@@ -7,12 +7,12 @@ use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::{StatementChange, StatementCharge, StatementMetric};
 use strowger_model::desktop::notes::NONE_GIVEN;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::site::PricedUnit;
 use strowger_model::statistics::statement::{Charge, Statement, StatementStat as Stat};
 use strowger_service::clients::billing::BillingMonth;
 use strowger_service::view::call::summary::format_duration;
-use strowger_site::limit::format_amount;
+use strowger_site::call_limits::format_amount;
 use strowger_site::screen_pop_url::escape;
 
 use super::GeneratedStatement;
@@ -78,7 +78,7 @@ pub(super) fn statement(generated: &GeneratedStatement, audience: StatementAudie
         deleted_to_at: generated.deleted_to.map(|at| at.min(month.to).into()),
         rounding: label("rounding", language),
         sent_at: sent.map(|sent| sent.created_at.into()),
-        ..letterhead(generated)
+        ..statement_skeleton(generated)
     };
     let Some(totals) = totals else {
         return view;
@@ -119,7 +119,7 @@ pub(super) fn statement(generated: &GeneratedStatement, audience: StatementAudie
 }
 
 /// A statement with only its number, addresses and footer.
-fn letterhead(generated: &GeneratedStatement) -> api::Statement {
+fn statement_skeleton(generated: &GeneratedStatement) -> api::Statement {
     let (site, month) = (&generated.site, &generated.month);
     let lines_or_name = |lines: &[String], name: &str| match lines {
         [] => vec![name.to_owned()],

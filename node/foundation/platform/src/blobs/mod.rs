@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::store::{BlobCheck, BlobStore};
 use crate::limits;
-use crate::peer::{BlobChunk, BlobsPresent, PeerRequest, send_request};
+use crate::peer_rpc::{BlobChunk, BlobsPresent, PeerRequest, send_request};
 
 /// How long after startup a node polls faster for missing blobs. A joining node only learns the site then, and soon
 /// receives calls.

@@ -1,4 +1,4 @@
-//! How a node attracts the traffic of its service addresses: `bgp_peers` and `[address_hook]`.
+//! Routing of service addresses to this node: `bgp_peers` and `[address_hook]`.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -155,7 +155,7 @@ mod tests {
         let reply =
             serde_json::json!({"error": "invalid_client", "error_description": "s3cret", "error_codes": [7_000_222]});
         assert_eq!(
-            crate::failure::redact(&describe_rejection(401, &reply)),
+            crate::external_error::redact(&describe_rejection(401, &reply)),
             "invalid_client (HTTP 401, AADSTS7000222: the client secret has expired)"
         );
     }

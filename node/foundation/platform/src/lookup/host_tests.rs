@@ -202,7 +202,7 @@ async fn serve_line(mut stream: TcpStream) -> Option<()> {
     let mut lines = BufReader::new(read).lines();
     write.write_all(b"{\"challenge\": \"9b1f\"}\n").await.ok()?;
     let proof: Value = serde_json::from_str(&lines.next_line().await.ok()??).ok()?;
-    if proof["proof"] != line::challenge_response(SECRET, "9b1f") {
+    if proof["proof"] != line_protocol::challenge_response(SECRET, "9b1f") {
         let refusal = b"{\"error\": \"wrong secret\"}\n";
         return write.write_all(refusal).await.ok();
     }

@@ -12,7 +12,7 @@ use rusty_s3::{Bucket, Credentials, S3Action};
 use ureq::http::{Method, Request};
 
 use super::{HIDDEN, LOCKED};
-use crate::failure::{Failure, Scope, redact};
+use crate::external_error::{Failure, Scope, redact};
 use crate::http_client::{self, Response};
 
 /// Timeout of one transfer, and lifetime of its signature.

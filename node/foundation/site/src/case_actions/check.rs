@@ -9,7 +9,7 @@ use strowger_model::crm::field::{FieldType, find_spec};
 use strowger_model::ids::{AccountId, ClientName, LookupName, WebhookName};
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::address_key;
+use strowger_model::outbound::personalisation::address_key;
 use strowger_model::site::Site;
 use strowger_platform::operator_error::{OperatorError, code};
 

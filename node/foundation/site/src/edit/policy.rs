@@ -17,7 +17,7 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_state::State;
 
 use self::scope::Scope;
-use super::{Draft, Files, Objects, Values, document, identity, schema, strings};
+use super::{Draft, Files, Objects, Values, document, object_names, schema, strings};
 
 /// The sections delegated to supervisors, each with the keys that any supervisor may set, and those that need an
 /// unscoped token because they affect other queues.
@@ -196,7 +196,7 @@ impl Editor {
         if !is_delegated(section.name) && !self.manages_outcomes(section.name) {
             return Err(forbidden(&format!("change {} settings", section.name)));
         }
-        let name = identity::normalise(section, &edit.name)?;
+        let name = object_names::normalise(section, &edit.name)?;
         if edit.op != EditOp::Create && !scope.is_visible(section.name, &name) {
             return Err(forbidden(&format!("change {} {name}", section.name)));
         }

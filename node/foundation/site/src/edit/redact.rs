@@ -3,7 +3,7 @@
 use strowger_platform::masking::HIDDEN;
 use toml::{Table, Value};
 
-use super::changes::{is_secret_key, without_credentials};
+use super::version_diff::{is_secret_key, without_credentials};
 
 /// Removes PINs, the credentials in URLs, and comments, which may quote either. `None` if the text is not TOML.
 pub fn redact_site_text(text: &str) -> Option<String> {

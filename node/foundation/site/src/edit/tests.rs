@@ -235,7 +235,7 @@ fn history_shows_only_what_the_editor_may_read() {
         let drafts = [open_draft(&original()), open_draft(&apply_edit(&admin_editor(), line).expect("valid"))];
         let [all, scoped] = [admin_editor(), sales_supervisor()].map(|editor| {
             let [old, new] = drafts.each_ref().map(|draft| editor.settings(draft).expect("readable"));
-            changes::changes(&old, &new)
+            version_diff::changes(&old, &new)
         });
         assert!(all.iter().any(|line| line == expected), "{all:?}");
         assert_eq!(scoped.len(), usize::from(is_in_scope), "{scoped:?}");

@@ -3,7 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`models`] | supported models: file names and templates |
-//! | `settings`, `zone` | per-phone settings: lines, service addresses, BLF keys, time zone |
+//! | `settings`, `time_zone` | per-phone settings: lines, service addresses, BLF keys, time zone |
 //! | [`template`] | renders the settings as a model's configuration file |
 //! | [`phonebook`] | the company phonebook, in each vendor's format |
 //! | [`table`] | parses phone tables |
@@ -14,7 +14,7 @@ pub mod phonebook;
 mod settings;
 pub mod table;
 pub mod template;
-pub(crate) mod zone;
+pub(crate) mod time_zone;
 
 use std::net::SocketAddr;
 

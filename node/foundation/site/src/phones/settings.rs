@@ -11,7 +11,7 @@ use strowger_sip::message::format_host;
 
 use super::models::Model;
 use super::phonebook::{Phonebook, PhonebookEntry};
-use super::zone::{DstRule, DstTransition, Zone};
+use super::time_zone::{DstRule, DstTransition, Zone};
 use super::{CA_FILE, Ports};
 use crate::limits;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use strowger_model::ids::Extension;
-use strowger_model::ivr::speech::Language;
-use strowger_model::ivr::text::TextPart;
+use strowger_model::ivr::announcement::Language;
+use strowger_model::ivr::tts_template::TextPart;
 
 use super::super::diff::difference;
 use super::super::{ParsedSite, read};

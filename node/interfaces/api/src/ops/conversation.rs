@@ -65,7 +65,8 @@ operations! {
     /// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
     interaction_delete(id): DELETE "/v1/interactions/{id}" -> Conversation,
         "interaction delete" [No, No, No], Standard, errors [404];
-    /// Lists set-aside, failed and unknown messages that have not been retried or dismissed, newest first.
+    /// Lists quarantined (`set_aside`), failed and unknown messages that have not been retried or dismissed, newest
+    /// first.
     interaction_problems(): GET "/v1/message-problems" query(ProblemQuery) -> [MessageProblem],
         "interaction problems" [Queues, Queues, Own], Standard,
         ui [Key("interaction seq"), Fields("at account address status error")];

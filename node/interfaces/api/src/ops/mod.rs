@@ -3,13 +3,13 @@
 
 #[macro_use]
 mod declaration;
-mod header;
-mod renamed;
+mod openapi_header;
+mod path_aliases;
 mod request;
 
 pub use self::declaration::*;
-pub use self::header::openapi_header;
-pub use self::renamed::RENAMED;
+pub use self::openapi_header::openapi_header;
+pub use self::path_aliases::RENAMED;
 pub use self::request::{Request, percent_decode, percent_encode};
 
 macro_rules! domains {

@@ -11,7 +11,7 @@ use strowger_model::pbx::follow_me::FollowMeChange;
 use strowger_service::commit::LABEL_CHARS_MAX;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
-use strowger_service::named::parse_id;
+use strowger_service::name_lookup::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::membership;
@@ -21,7 +21,7 @@ use super::call::transfer::{normalise_transfer, permit_consult_action};
 use super::cluster::nodes::remove;
 use super::desktop::{current_customer, session};
 use super::outbound::tasks;
-use super::pbx::forwarding;
+use super::pbx::number_normalisation;
 
 routes! {
     command => command,
@@ -91,7 +91,7 @@ async fn act(
     permit_callback(&reader, &action)?;
     let is_deferred = is_deferred_action(&reader, &action);
     reader.describe_monitoring(&action);
-    let action = forwarding::normalise_action(&reader, action).await;
+    let action = number_normalisation::normalise_action(&reader, action).await;
     reader.permit_forward(&action)?;
     let action = normalise_transfer(&reader, action).await?;
     let force = matches!(action, api::Action::NodeRemove { force: true, .. });
@@ -214,7 +214,11 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
         api::Action::ExtensionForward { extension, replace, always, busy, no_answer, unreachable, no_answer_s } => {
             Action::Forward {
                 extension: Extension::from(extension),
-                request: forwarding::forward_request(replace, [always, busy, no_answer, unreachable], no_answer_s),
+                request: number_normalisation::forward_request(
+                    replace,
+                    [always, busy, no_answer, unreachable],
+                    no_answer_s,
+                ),
             }
         }
         api::Action::ExtensionFollowMe { extension, enabled, numbers, delay_s, ring_s, confirm } => Action::FollowMe {

@@ -30,7 +30,7 @@ use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use strowger_platform::certificate::Certificate;
-use strowger_platform::descriptors;
+use strowger_platform::fd_limit;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -146,9 +146,9 @@ struct ListenerLimits {
 impl Default for ListenerLimits {
     fn default() -> Self {
         Self {
-            connections: descriptors::fd_budget().http,
-            per_source: descriptors::fd_budget().http.div_ceil(4),
-            per_token: descriptors::fd_budget().http.div_ceil(8),
+            connections: fd_limit::fd_budget().http,
+            per_source: fd_limit::fd_budget().http.div_ceil(4),
+            per_token: fd_limit::fd_budget().http.div_ceil(8),
             reserved: limits::CONNECTIONS_RESERVED,
             first_request: limits::FIRST_REQUEST_TIMEOUT,
             idle: limits::IDLE_TIMEOUT,

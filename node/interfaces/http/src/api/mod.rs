@@ -5,32 +5,32 @@
 //! limited.
 
 #[macro_use]
-mod binding;
+mod handler_binding;
 
 mod acd;
 mod auth;
-mod availability;
 mod call;
 mod cluster;
 mod commands;
 mod conversation;
 mod crm;
 mod demo;
+mod deprecated_paths;
 mod desktop;
 mod embed;
 mod fax;
 mod idempotency;
+pub mod in_process;
 mod ivr;
 mod listen;
-pub mod local;
 mod openapi;
 mod operations;
 mod outbound;
 mod pages;
 mod pbx;
 mod quality;
+mod readiness_gate;
 mod recording;
-mod renamed;
 mod router;
 mod search;
 mod security;

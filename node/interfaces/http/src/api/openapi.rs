@@ -1,7 +1,7 @@
 //! The OpenAPI 3.1 document, derived from the declared operations.
 
-mod complete;
 mod enums;
+mod postprocess;
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use strowger_api::ops::{self, Class, Components, Content, Flag, Operation};
 
 pub async fn document() -> Json<Value> {
-    Json(complete::complete(derive()))
+    Json(postprocess::complete(derive()))
 }
 
 fn derive() -> Value {
@@ -69,7 +69,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
         let is_report = operation.class == Class::Probe && status == StatusCode::SERVICE_UNAVAILABLE;
         responses[status.to_string()] = match is_report {
             true => json!({}),
-            false => json!({"content": complete::content("ErrorBody")}),
+            false => json!({"content": postprocess::content("ErrorBody")}),
         };
     }
     if operation.class == Class::Login {

@@ -10,10 +10,10 @@ use strowger_api::ops::{self, Access, Class};
 use strowger_model::limits::BODY_BYTES;
 use strowger_service::{NodeContext, error};
 
-use super::binding::Route;
+use super::handler_binding::Route;
 use super::{
-    acd, auth, availability, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations, outbound,
-    pages, pbx, quality, recording, search, security, site, statistics, targets, training, transcript, trunk,
+    acd, auth, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations, outbound, pages, pbx,
+    quality, readiness_gate, recording, search, security, site, statistics, targets, training, transcript, trunk,
     voicemail,
 };
 use crate::limits;
@@ -69,7 +69,7 @@ pub(super) fn body_limit(class: Class) -> usize {
 }
 
 pub(super) fn router(context: Arc<NodeContext>) -> Router {
-    super::renamed::with_successors(declared_router(context))
+    super::deprecated_paths::with_successors(declared_router(context))
 }
 
 fn declared_router(context: Arc<NodeContext>) -> Router {
@@ -113,7 +113,7 @@ fn declared_router(context: Arc<NodeContext>) -> Router {
         .merge(authenticated)
         .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
-        .layer(middleware::from_fn_with_state(Arc::clone(&context), availability::gate))
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), readiness_gate::gate))
         .layer(middleware::from_fn(pages::cors))
         .with_state(context.into())
 }

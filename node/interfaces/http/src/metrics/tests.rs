@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use strowger_cluster::commits::CommitStats;
+use strowger_cluster::commit_latency::CommitStats;
 
 use super::*;
 

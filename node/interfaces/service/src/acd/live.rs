@@ -15,14 +15,14 @@ use strowger_api as api;
 use strowger_model::ids::{AgentId, CallId, TenantKey};
 use strowger_model::site::Site;
 use strowger_state::State;
-use strowger_state::journal::Journal;
+use strowger_state::change_journal::Journal;
 use tokio::time::Instant;
 
 use super::dashboard_cache::DashboardCacheKey;
 use crate::commit::internal_error;
 use crate::error::ApiError;
 use crate::response_cache::Slots;
-use crate::view::acd::census::Census;
+use crate::view::acd::live_snapshot::LiveSnapshot;
 use crate::view::operations::alarms::Finding;
 use crate::{NodeContext, limits};
 
@@ -52,7 +52,7 @@ impl LiveCache {
 /// One unscoped pass over all agents, calls and alarms.
 pub(crate) struct Frame {
     pub at: Instant,
-    pub census: Census,
+    pub snapshot: LiveSnapshot,
     pub findings: Vec<Finding>,
     position: Position,
 }
@@ -63,8 +63,8 @@ impl Frame {
         let (at, now) = (Instant::now(), context.now());
         let position = Position::of(&context.state.read());
         let (findings, quality) = (context.all_findings(now), context.facade.live_quality());
-        let census = Census::take(&context.state.read(), now, quality);
-        Self { at, census, findings, position }
+        let snapshot = LiveSnapshot::take(&context.state.read(), now, quality);
+        Self { at, snapshot, findings, position }
     }
 
     /// See [`api::LiveChanges::age_ms`].

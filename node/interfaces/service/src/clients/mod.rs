@@ -55,7 +55,7 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
 
 /// True if a client's agent login must be refused, because the agent also serves another client.
 pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
-    let (Some(id), Some(employer), Some(site)) = (&access.agent, &access.client, state.site(&access.tenant)) else {
+    let (Some(id), Some(login_client), Some(site)) = (&access.agent, &access.client, state.site(&access.tenant)) else {
         return false;
     };
     let Some(agent) = site.agents.get(id) else {
@@ -70,14 +70,14 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
     let is_finishing = |row: &AgentRow| {
         let call = state.current_call_of(row).map(|call| call.id).or(row.desktop.last.as_ref().map(|last| last.call));
         call.is_some_and(|call| {
-            !state.ownership_history(&access.tenant).has_same_custody(NameKind::Agent, id.as_str(), call.0)
-        }) && current_client(state, row).is_some_and(|client| client != *employer)
+            !state.ownership_history(&access.tenant).is_same_generation(NameKind::Agent, id.as_str(), call.0)
+        }) && current_client(state, row).is_some_and(|client| client != *login_client)
     };
     row.is_some_and(is_finishing)
-        || site.clients.iter().any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
+        || site.clients.iter().any(|(name, spec)| name != login_client && spec.queues.iter().any(serves))
         || site.records.campaigns.values().any(|campaign| {
             campaign.admits_agent(id, agent)
-                && site.client_of_campaign(campaign).is_some_and(|client| client != employer)
+                && site.client_of_campaign(campaign).is_some_and(|client| client != login_client)
         })
 }
 

@@ -11,7 +11,7 @@ use strowger_audio::recording::writer::Recordings;
 use strowger_cluster::scrub::Scrub;
 use strowger_model::ids::RecordingId;
 use strowger_model::ports::Table;
-use strowger_platform::durable;
+use strowger_platform::atomic_file;
 use strowger_platform::operator_error::code;
 use strowger_state::store::is_readable;
 use strowger_supervisor::blocking;
@@ -150,7 +150,7 @@ impl Scrubber {
 
     async fn save(&self) {
         let (file, bytes) = (self.file.clone(), serde_json::to_vec(&self.checkpoint));
-        let saved = blocking(move || -> std::io::Result<()> { durable::write(&file, &bytes?) });
+        let saved = blocking(move || -> std::io::Result<()> { atomic_file::write(&file, &bytes?) });
         if let Err(error) = saved.await {
             tracing::warn!(%error, "cannot save the scrub checkpoint");
         }

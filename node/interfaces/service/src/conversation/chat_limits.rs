@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_model::ids::InteractionId;
-use strowger_platform::descriptors;
+use strowger_platform::fd_limit;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 
@@ -54,7 +54,7 @@ impl ChatLimits {
     /// The address or the node has too many.
     pub fn connect(&self, address: IpAddr, per_address: usize) -> Result<ChatPermit, OperatorError> {
         let (mut connections, source) = (self.connections.lock(), source_of(address));
-        let per_node = descriptors::fd_budget().chat;
+        let per_node = fd_limit::fd_budget().chat;
         if connections.values().sum::<usize>() >= per_node {
             return Err(exceeded(&format!("{per_node} connections per node")));
         }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use axum::body::{Body, Bytes};
 use serde::{Deserialize, Serialize};
-use strowger_audio::recording::layout::Layout;
+use strowger_audio::recording::assembly::Layout;
 use strowger_audio::recording::{catalog, chunk};
-use strowger_cluster::copy::{CopiedRows, CopyPosition};
+use strowger_cluster::online_copy::{CopiedRows, CopyPosition};
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
@@ -172,7 +172,7 @@ impl Sender {
 
 async fn send(
     context: &NodeContext,
-    mut copy: strowger_cluster::copy::RowsCopy,
+    mut copy: strowger_cluster::online_copy::RowsCopy,
     mut blobs: std::collections::BTreeSet<BlobId>,
     with_recordings: bool,
     sender: &mut Sender,

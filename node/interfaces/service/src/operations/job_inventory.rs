@@ -13,7 +13,7 @@ use strowger_model::operations::event::{EventRow, event_key, event_position};
 use strowger_model::operations::job::{
     DELETIONS_TARGET, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId,
 };
-use strowger_model::operations::progress::ClusterJob;
+use strowger_model::operations::job_cursor::ClusterJob;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::scan::scan_all;

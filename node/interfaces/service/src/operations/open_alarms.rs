@@ -207,7 +207,7 @@ impl NodeContext {
             let next = "install the same build on all nodes; see `strowger explain SW0428`";
             found.push(Finding::new("SW0428", node, what, next));
         }
-        for node in self.cluster.amnesiac_nodes() {
+        for node in self.cluster.nodes_with_data_loss() {
             let node = NodeId(node);
             let what = format!("{node} restarted with stale data, missing writes it had acknowledged");
             let next = remedy("SW0407").unwrap_or(SEE_EXPLAIN);

@@ -9,7 +9,7 @@ use strowger_model::crm::{Customer, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CampaignName, ClientName, CustomerId};
 use strowger_model::limits::TASKS_SCANNED_PER_CONTACT;
-use strowger_model::outbound::recipient::{address_key, campaign_email};
+use strowger_model::outbound::personalisation::{address_key, campaign_email};
 use strowger_model::outbound::task::{is_do_not_call, keys as task_keys, tasks_by_index};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
 use strowger_model::site::{CampaignSpec, Site};

@@ -20,7 +20,7 @@ use strowger_model::ids::{AgentId, CampaignName, ClientName, CustomerId};
 use strowger_model::limits::{LEAD_BYTES, LEAD_NUMBERS, LEAD_OTHER_NUMBERS, TASK_TEXT_BYTES};
 use strowger_model::number::E164;
 use strowger_model::outbound::lead::{Lead, id_hash};
-use strowger_model::outbound::recipient::{APPOINTMENT, EMAIL, TaskData, address_key};
+use strowger_model::outbound::personalisation::{APPOINTMENT, EMAIL, TaskData, address_key};
 use strowger_model::outbound::task::NewTask;
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead};
 use strowger_model::site::Site;

@@ -22,7 +22,7 @@ use crate::commit::internal_error;
 use crate::crm::customer_names::{self, CustomerNames, fill_alarm_names};
 use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
-use crate::named::{JsonResult, find_by_name};
+use crate::name_lookup::{JsonResult, find_by_name};
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::acd::dashboard::{self, DashboardViewer};
 use crate::{NodeContext, view};
@@ -150,7 +150,7 @@ impl Reader {
         let channels = channels(&self.context, &self.scope).await?;
         let alarms = self.context.alarms_from(frame.findings.clone(), &self.scope);
         let viewer = self.dashboard_viewer();
-        let mut dashboard = dashboard::dashboard(&self.state(), &viewer, &frame.census, alarms);
+        let mut dashboard = dashboard::dashboard(&self.state(), &viewer, &frame.snapshot, alarms);
         dashboard.channels = channels;
         self.context.dashboards.next_hour.fill(&mut dashboard.queues, viewer.now);
         Ok(dashboard)

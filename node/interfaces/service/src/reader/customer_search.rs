@@ -87,14 +87,14 @@ struct SearchScope {
     /// The call that the agent has answered.
     connected: Option<CallId>,
     /// The client that controls the login, which then finds only that client's customers.
-    employer: Option<ClientName>,
+    login_client: Option<ClientName>,
 }
 
 impl SearchScope {
     /// `None` for an agent who is signed out.
     fn for_reader(reader: &Reader) -> Option<Self> {
         let (site, id) = (reader.site().ok()?, &reader.agent()?);
-        let employer = reader.scope.employer().cloned();
+        let login_client = reader.scope.login_client().cloned();
         let state = reader.state();
         let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
         if let Some(call) = state.current_call_of(agent) {
@@ -102,18 +102,18 @@ impl SearchScope {
             return Some(Self {
                 clients: call.client.iter().cloned().collect(),
                 connected: answered_at.map(|_| call.id),
-                employer,
+                login_client,
             });
         }
         let spec = site.agents.get(id).filter(|_| agent.signed_in)?;
         let queues: BTreeSet<_> = agent.queues(Some(spec)).cloned().collect();
         let served = site.clients.iter().filter(|(_, spec)| !spec.queues.is_disjoint(&queues));
-        Some(Self { clients: served.map(|(name, _)| name.clone()).collect(), connected: None, employer })
+        Some(Self { clients: served.map(|(name, _)| name.clone()).collect(), connected: None, login_client })
     }
 
     fn contains(&self, customer: &Customer) -> bool {
         let client = customer.profile.client.as_ref();
         client.is_none_or(|client| self.clients.contains(client))
-            && (self.employer.is_none() || self.employer.as_ref() == client)
+            && (self.login_client.is_none() || self.login_client.as_ref() == client)
     }
 }

@@ -74,7 +74,7 @@ impl Reader {
     pub fn directory(&self, text: &str) -> Result<api::DeskDirectory, ApiError> {
         let agent = self.require_agent()?;
         let site = self.site()?;
-        let client = self.scope.employer();
+        let client = self.scope.login_client();
         let state = self.state();
         Ok(search(&state, &site, (&agent, client), text))
     }
@@ -115,7 +115,7 @@ impl Reader {
         let site = self.site()?;
         let mut targets = targets(&self.state(), &site, &row);
         // As in the directory, a client's own login gets only that client's targets.
-        if let Some(client) = self.scope.employer().or(self.scope.client()) {
+        if let Some(client) = self.scope.login_client().or(self.scope.client()) {
             let state = self.state();
             let scope = AccessScope::for_client(&state, client);
             targets.retain(|target| match target.kind.as_str() {

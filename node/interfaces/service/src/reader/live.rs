@@ -117,7 +117,7 @@ impl Reader {
         let (mut calls, position) = {
             let state = self.state();
             // Waits, queue positions and audio faults change without a write.
-            let mut volatile: BTreeSet<CallId> = frame.census.stuck.iter().copied().collect();
+            let mut volatile: BTreeSet<CallId> = frame.snapshot.stuck.iter().copied().collect();
             let changed = state.calls.journal().since(live.position.calls);
             let changed = changed.map(|ids| ids.chain(live.watched.keys()).chain(&volatile).copied().collect());
             let mut rows = Vec::new();
@@ -130,7 +130,7 @@ impl Reader {
             }
             volatile.extend(rows.iter().filter(|row| row.is_waiting()).map(|row| row.id));
             live.watched = volatile.into_iter().map(|id| (id, id)).collect();
-            let mut calls = view::call::render_calls(&state, rows, now, &frame.census.quality);
+            let mut calls = view::call::render_calls(&state, rows, now, &frame.snapshot.quality);
             for call in &mut calls {
                 super::call::redact_for_agent(&state, &self.scope, call);
             }

@@ -77,7 +77,7 @@ impl Reader {
     }
 
     /// Refuses a second user for an extension. Returns a warning if the extension had a previous owner.
-    pub fn check_succession(&self, access: &TokenSpec) -> Result<Option<String>, ApiError> {
+    pub fn check_extension_reuse(&self, access: &TokenSpec) -> Result<Option<String>, ApiError> {
         let Some(number) = &access.extension else {
             return Ok(None);
         };
@@ -86,7 +86,7 @@ impl Reader {
             let what = format!("extension {number} already has the user {name}");
             return Err(ApiError::new(code::REFUSED, what, "remove that user first, or choose another extension"));
         }
-        Ok(state.ownership_history(&access.tenant).succession(number, u64::MAX).map(|_| {
+        Ok(state.ownership_history(&access.tenant).first_visible_id(number, u64::MAX).map(|_| {
             format!(
                 "extension {number} had another holder: its forwarding, greetings and any voicemail PIN set by phone are \
                  cleared. Earlier calls and voicemail are hidden from the new user; review the \

@@ -55,8 +55,8 @@ impl Reader {
     }
 
     fn permit_recipient(&self, clients: &[&ClientName], name: &str) -> Result<(), ApiError> {
-        match self.scope.employer() {
-            Some(employer) if !clients.is_empty() && !clients.contains(&employer) => {
+        match self.scope.login_client() {
+            Some(login_client) if !clients.is_empty() && !clients.contains(&login_client) => {
                 Err(self.forbid(&format!("has no access to {name}")))
             }
             _ => Ok(()),

@@ -2,8 +2,8 @@
 
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
+use strowger_audio::recording::assembly::{Layout, RATE};
 use strowger_audio::recording::catalog::Catalog;
-use strowger_audio::recording::layout::{Layout, RATE};
 use strowger_audio::recording::opus;
 use strowger_audio::recording::wav::Wav;
 use strowger_model::call::cdr::read_cdr;

@@ -157,7 +157,7 @@ impl Reader {
     /// `None` if the agent is out of scope, or was at the time.
     fn replay_agent(&self, state: &State, span: &AgentSpanRow, at: TimeMs) -> Option<api::ReplayAgent> {
         let (kind, id, active) = (NameKind::Agent, span.agent.as_str(), state.first_site()?);
-        if !self.scope.can_view(state, ScopedResource::Agent(id)) || !self.scope.can_view_name_on(kind, id, at) {
+        if !self.scope.can_view(state, ScopedResource::Agent(id)) || !self.scope.can_view_name_at_time(kind, id, at) {
             return None;
         }
         let is_predecessor = active.ownership_history.periods(kind, id).iter().any(|term| {

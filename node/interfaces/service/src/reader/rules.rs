@@ -27,7 +27,7 @@ use strowger_model::targets::TargetRow;
 use strowger_model::targets::canary::CanaryRow;
 use strowger_model::training::TrainingRow;
 use strowger_model::transcript::TranscriptRow;
-use strowger_model::transcript::text::mask_digits;
+use strowger_model::transcript::phrase_match::mask_digits;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_state::State;
 use strowger_state::table::StateRow;

@@ -64,15 +64,15 @@ impl Reader {
     }
 
     /// A queue that the user's scope names but no longer covers.
-    pub fn lapsed_queue(&self, user: &UserRow) -> Option<QueueName> {
-        self.state().lapsed_queue(user).cloned()
+    pub fn stale_queue(&self, user: &UserRow) -> Option<QueueName> {
+        self.state().stale_queue(user).cloned()
     }
 
     /// Checks that the principal may give a managed user this role and scope.
     pub fn authorise_edit(&self, user: &UserRow, access: &TokenSpec) -> Result<(), ApiError> {
         self.authorise_grant(access, Some(user.id))?;
         if access.extension != user.access.extension {
-            self.check_succession(access)?;
+            self.check_extension_reuse(access)?;
         }
         let name = user.name();
         let has_same_name_token =

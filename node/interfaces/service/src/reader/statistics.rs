@@ -19,7 +19,7 @@ use crate::call::cdr_search::CdrSearchFilter;
 use crate::clients::billing::{BillingMonth, StatementCalls};
 use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
-use crate::named::JsonResult;
+use crate::name_lookup::JsonResult;
 use crate::security::access_scope::ScopedResource;
 use crate::security::principal::Principal;
 use crate::statistics::queue_log::{Export, Snapshot};

@@ -11,7 +11,7 @@ use strowger_state::State;
 
 use super::Reader;
 use crate::error::ApiError;
-use crate::named::JsonResult;
+use crate::name_lookup::JsonResult;
 use crate::security::access_scope::{ANONYMOUS, AccessScope, ScopedResource};
 use crate::security::principal::Principal;
 use crate::tenant;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strowger_analytics::search::{Query, Zone, digit_runs};
 use strowger_dialplan::numbering::strip_separators;
 use strowger_model::site::Site;
-use strowger_model::transcript::text::{Phrase, mask_digits};
+use strowger_model::transcript::phrase_match::{Phrase, mask_digits};
 use strowger_model::transcript::{Speaker, Utterance};
 use strowger_platform::masking::Mask;
 

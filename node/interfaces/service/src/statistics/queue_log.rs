@@ -19,7 +19,7 @@ use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::ownership::NameKind;
 use strowger_model::site::Site;
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
@@ -202,7 +202,7 @@ impl Export {
                     if event.at >= self.period.start
                         && self.agents.contains(&agent)
                         && self.principal.scope.had_queue(&queue, position)
-                        && self.principal.scope.can_view_name_at(NameKind::Agent, agent.as_str(), position)
+                        && self.principal.scope.can_view_name_at_id(NameKind::Agent, agent.as_str(), position)
                     {
                         lines.push(self.line(event.at, id, &queue, Some(&agent), text));
                     }

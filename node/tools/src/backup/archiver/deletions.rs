@@ -12,7 +12,7 @@ use strowger_background::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Ou
 use strowger_model::command::Command;
 use strowger_model::operations::job::{DELETIONS_TARGET, QueueId};
 use strowger_model::ports::Table;
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use strowger_platform::object_store::{self, LOCKED};
 use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;

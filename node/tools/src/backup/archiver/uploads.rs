@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_audio::recording::layout::{GapReason, Layout};
+use strowger_audio::recording::assembly::{GapReason, Layout};
 use strowger_audio::recording::opus;
 use strowger_audio::recording::store::Store;
 use strowger_background::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};

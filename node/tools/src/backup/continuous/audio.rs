@@ -7,8 +7,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strowger_audio::recording::assembly::Layout;
 use strowger_audio::recording::chunk;
-use strowger_audio::recording::layout::Layout;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{BlobId, RecordingId};
 use strowger_model::ports::Table;

@@ -189,7 +189,7 @@ impl Catalog {
     }
 
     /// The end and the description of the hole after `index`.
-    pub(super) fn hole(&self, index: u64) -> (u64, String) {
+    pub(super) fn gap_after(&self, index: u64) -> (u64, String) {
         let (last, location) = match self.after(index).iter().min_by_key(|segment| segment.first) {
             Some(next) => (next.first.saturating_sub(1), format!("before {}", next.name())),
             None => (self.last().index, "at the end of the log".to_owned()),
@@ -209,7 +209,7 @@ impl Catalog {
         let mut index = self.contiguous_end(self.head.bases.first().map_or(u64::MAX, |base| base.point.index));
         while index < self.last().index {
             let gap = self.head.gaps.iter().find(|gap| (gap.0..=gap.1).contains(&(index + 1)));
-            let (last, hole) = self.hole(index);
+            let (last, hole) = self.gap_after(index);
             losses.extend(gap.is_none().then_some(hole));
             index = self.contiguous_end(gap.map_or(last, |gap| gap.1));
         }

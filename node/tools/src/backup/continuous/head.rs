@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::Build;
-use strowger_cluster::copy::CopyPosition;
+use strowger_cluster::online_copy::CopyPosition;
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::time::TimeMs;
 

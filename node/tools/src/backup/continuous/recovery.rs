@@ -8,9 +8,9 @@ use std::path::Path;
 
 use strowger_audio::recording::chunk;
 use strowger_audio::recording::store::Store;
-use strowger_cluster::copy::RowsFile;
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{AsOf, Replay};
+use strowger_cluster::online_copy::RowsFile;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::BlobId;
@@ -25,7 +25,7 @@ use super::catalog::{Catalog, Segment, Target, damaged, unreadable};
 use super::head::{Base, Checkpoint};
 use super::repository::is_damage;
 use crate::backup::export::{self, ExportedState};
-use crate::backup::later::LaterState;
+use crate::backup::later_state::LaterState;
 use crate::backup::limits;
 use crate::backup::restore::failed;
 use crate::backup::voicemail::SampleCounts;
@@ -259,7 +259,7 @@ impl<'a> Session<'a> {
                 Err(error) => return Err(unreadable(error)),
             };
         }
-        let what = failure.map_or_else(|| self.catalog.hole(self.index).1, |error| error.to_string());
+        let what = failure.map_or_else(|| self.catalog.gap_after(self.index).1, |error| error.to_string());
         Err(self.broken(what, "recover the segment from a copy of the archive"))
     }
 

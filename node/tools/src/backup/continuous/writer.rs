@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_cluster::Cluster;
-use strowger_cluster::copy::CopyPosition;
+use strowger_cluster::online_copy::CopyPosition;
 use strowger_model::encoding::encode;
 use strowger_model::ids::NodeId;
 use strowger_model::limits::DAY_MS;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use strowger_cluster::copy::RowsFile;
+use strowger_cluster::online_copy::RowsFile;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::SealKey;
 

@@ -13,11 +13,11 @@ use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use strowger_cluster::copy::RowsWriter;
 use strowger_cluster::offline::split_key;
+use strowger_cluster::online_copy::RowsWriter;
 use strowger_model::ports::Table;
+use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::SealKey;
 
 /// The options of `strowgerd migrate`.

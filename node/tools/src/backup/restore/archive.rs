@@ -12,12 +12,12 @@ use strowger_platform::object_store::Backend;
 use strowger_platform::operator_error::{OperatorError, code};
 
 use super::{
-    RestoreOptions, Restored, bootstrap_cluster, failed, missing, prepare_data_dir, print_check, read_key_file,
+    RestoreOptions, Restored, bootstrap_cluster, failed, missing_files, prepare_data_dir, print_check, read_key_file,
     select_later,
 };
 use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
-use crate::backup::later::LaterState;
+use crate::backup::later_state::LaterState;
 
 /// Lists, verifies or restores the archive.
 pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
@@ -56,7 +56,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     // The files are staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) = recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
-    missing::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
+    missing_files::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
     let Some(config) = &config else {
         print_check(&manifest, bytes, &later, &losses);
         return Ok(());

@@ -18,7 +18,7 @@ use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::{AudioKey, Vault};
 use strowger_supervisor::task;
 
-use super::layout::Layout;
+use super::assembly::Layout;
 use crate::recording::limits;
 
 /// The state of a recording's key when audio is to be encrypted.

@@ -10,7 +10,7 @@
 //! | [`schedule`] | which recordings a node must check, and when |
 //! | [`replication`] | maintains two replicas, even after the permanent loss of a node |
 //! | [`scrub`] | verifies the local replica, and repairs it from another |
-//! | [`layout`] | assembles one recording from the files of all nodes |
+//! | [`assembly`] | assembles one recording from the files of all nodes |
 //! | [`vad`] | voice activity detection |
 //! | [`wav`] | WAV export |
 //! | [`opus`] | Ogg Opus export |
@@ -24,10 +24,10 @@
 //! band above 4 kHz. An hour takes 58 MB on each of the two nodes. Audio is encrypted at rest and between nodes; the
 //! archive holds unencrypted Ogg Opus files.
 
+pub mod assembly;
 pub mod attachments;
 pub mod catalog;
 pub mod chunk;
-pub mod layout;
 pub mod limits;
 pub mod opus;
 pub mod replication;

@@ -10,8 +10,8 @@ use strowger_model::ids::RecordingId;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
+use super::assembly::{Gap, Layout, LayoutChunk, RATE};
 use super::catalog::Catalog;
-use super::layout::{Gap, Layout, LayoutChunk, RATE};
 
 /// The sink for the response body. An error aborts the response, so that a truncated file is not mistaken for a
 /// complete one.
@@ -91,7 +91,7 @@ async fn encode(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::recording::layout::GapReason;
+    use crate::recording::assembly::GapReason;
 
     #[test]
     fn gaps_are_chapters() {

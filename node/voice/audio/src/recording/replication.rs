@@ -29,8 +29,8 @@ use strowger_state::{SharedState, Wake};
 use strowger_supervisor::Inbox;
 use strowger_supervisor::task;
 
+use super::assembly::{FetchedChunk, Layout, LayoutChunk};
 use super::catalog::{self, Catalog};
-use super::layout::{FetchedChunk, Layout, LayoutChunk};
 use crate::recording::limits;
 use crate::recording::schedule::{ReplicaScan, ReplicaStatus, ReplicaTargets, ReplicationSchedule};
 use crate::recording::writer::Recordings;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use strowger_model::ids::{NodeId, RecordingId};
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use strowger_state::Wake;
 
 use crate::recording::limits;

@@ -9,8 +9,8 @@ use std::time::Instant;
 use strowger_model::ids::{NodeId, RecordingId};
 use strowger_supervisor::blocking;
 
+use crate::recording::assembly::{Layout, LayoutChunk};
 use crate::recording::catalog::Catalog;
-use crate::recording::layout::{Layout, LayoutChunk};
 use crate::recording::writer::Recordings;
 use crate::recording::{chunk, limits};
 

@@ -6,8 +6,8 @@
 use strowger_media::RecordingChunk;
 use strowger_model::ids::RecordingId;
 
+use crate::recording::assembly::{Layout, RATE};
 use crate::recording::catalog::Catalog;
-use crate::recording::layout::{Layout, RATE};
 
 /// Samples in 20 ms.
 const FRAME: u8 = 160;
@@ -116,7 +116,7 @@ mod tests {
     use strowger_media::Clip;
 
     use super::*;
-    use crate::recording::layout::{Gap, GapReason};
+    use crate::recording::assembly::{Gap, GapReason};
 
     fn has_speech(samples: &[f64]) -> bool {
         let mut detector = Detector::default();

@@ -10,8 +10,8 @@ use strowger_media::{Clip, RecordingChunk};
 use strowger_model::ids::RecordingId;
 use tokio::sync::mpsc;
 
+use super::assembly::{Gap, Layout, RATE};
 use super::catalog::Catalog;
-use super::layout::{Gap, Layout, RATE};
 use crate::recording::chunk;
 
 const HEADER_BYTES: u64 = 44;
@@ -156,7 +156,7 @@ impl Wav {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::recording::layout::GapReason;
+    use crate::recording::assembly::GapReason;
 
     #[tokio::test]
     async fn range_writer_sends_only_the_requested_bytes() {

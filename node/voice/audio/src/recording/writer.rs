@@ -23,14 +23,14 @@ use strowger_model::recording::RecordingRow;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::disk::DiskWatch;
 use strowger_platform::operator_error::code;
-use strowger_platform::peer::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
+use strowger_platform::peer_rpc::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
 use strowger_state::{SharedState, Wake};
 use strowger_supervisor::Inbox;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
+use super::assembly::RATE;
 use super::catalog::{self, Catalog, KeyState};
-use super::layout::RATE;
 use super::store::Store;
 use crate::recording::chunk;
 use crate::recording::limits;

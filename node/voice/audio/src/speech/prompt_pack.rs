@@ -1,10 +1,10 @@
 //! System prompts from a site's prompt pack: the built-in sentences, with the pack's recordings and number rules.
 
+use strowger_model::ivr::announcement::{self, Announcement, Language, PromptToken};
 use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
 use strowger_model::ivr::number_rules::NumberRules;
 use strowger_model::ivr::numerals::Numerals;
 use strowger_model::ivr::prompt_set::CustomPromptSet;
-use strowger_model::ivr::speech::{self, Announcement, Language, PromptToken};
 use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
 use crate::speech::cache::AudioCache;
@@ -26,7 +26,7 @@ pub enum Phrase<'a> {
 impl Phrase<'_> {
     pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
         match self {
-            Self::Announcement(announcement) => speech::announcement_prompts(language, announcement),
+            Self::Announcement(announcement) => announcement::announcement_prompts(language, announcement),
             Self::Voicemail(prompts) => {
                 prompts.iter().flat_map(|prompt| voicemail_prompt_names(language, prompt)).collect()
             }

@@ -11,15 +11,15 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use strowger_media::Clip;
 use strowger_model::ids::BlobId;
+use strowger_model::ivr::announcement::{Language, PromptToken};
 use strowger_model::ivr::prompt_set::{CustomPromptSet, join_words};
-use strowger_model::ivr::speech::{Language, PromptToken};
-use strowger_model::ivr::text::{TextPart, TextSpec};
-use strowger_model::ivr::value::{self, ValueKind};
+use strowger_model::ivr::spoken_value::{self, ValueKind};
+use strowger_model::ivr::tts_template::{TextPart, TextSpec};
 use strowger_model::site::Site;
 use tracing::warn;
 
-use crate::speech::lexicon;
 use crate::speech::prompt_pack::Phrase;
+use crate::speech::prompt_set;
 
 /// Played in place of a value that could not be synthesised in time.
 pub const NOT_SPOKEN: PromptToken = "not-spoken";
@@ -101,8 +101,8 @@ fn recordings_for(language: Language) -> &'static [(PromptToken, &'static [u8])]
 }
 
 fn prompt_text(language: Language, word: PromptToken) -> Option<&'static str> {
-    let files = lexicon::built_in_files(language.as_str())?;
-    let mut words = lexicon::parse_words(files.words);
+    let files = prompt_set::built_in_files(language.as_str())?;
+    let mut words = prompt_set::parse_words(files.words);
     words.find_map(|(name, text)| (name == word).then_some(text))
 }
 
@@ -124,7 +124,7 @@ pub fn value_prompts(
     (kind, value): (ValueKind, &str),
     timezone: &str,
 ) -> Option<Vec<PromptToken>> {
-    value::value_prompts(language?, kind, &localize(kind, value, timezone))
+    spoken_value::value_prompts(language?, kind, &localize(kind, value, timezone))
 }
 
 /// The audio for a value from a site's prompt set, in this time zone. `None` if it needs TTS.
@@ -219,9 +219,9 @@ impl SystemPrompts {
 
 #[cfg(test)]
 mod tests {
+    use strowger_model::ivr::announcement::{Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts};
     use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
     use strowger_model::ivr::numerals::number;
-    use strowger_model::ivr::speech::{Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts};
     use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
     use super::*;
@@ -354,8 +354,8 @@ mod tests {
 
     #[test]
     fn each_text_has_a_recording_and_each_prompt_a_translation() {
-        for (code, files) in lexicon::BUILT_IN_SETS {
-            let texts: BTreeMap<_, _> = lexicon::parse_words(files.words).collect();
+        for (code, files) in prompt_set::BUILT_IN_SETS {
+            let texts: BTreeMap<_, _> = prompt_set::parse_words(files.words).collect();
             assert_eq!(names().find(|name| !texts.contains_key(name)), None, "{code}");
             if let Some(language) = Language::parse(code) {
                 let recordings: BTreeMap<_, _> = recordings_for(language).iter().copied().collect();

@@ -10,7 +10,7 @@ use super::UNITS_PER_MS;
 use crate::continuity::MISORDER_MAX;
 use crate::rtp::Packet;
 use crate::types::Digit;
-use crate::{clock, limits};
+use crate::{limits, rtp_clock};
 
 /// Two presses begin further apart than this: 40 ms of tone and 40 ms of pause (ITU-T Q.24).
 const DRIFT_MS_MAX: u32 = 60;
@@ -59,7 +59,7 @@ struct EventPacket {
 
 impl DigitReceiver {
     pub(crate) fn set_clock_rate(&mut self, clock_rate: u32) {
-        self.rate_ratio = clock::rate_ratio(clock_rate);
+        self.rate_ratio = rtp_clock::rate_ratio(clock_rate);
     }
 
     /// Reads an event packet. It can end two digits: the one before, if its end packets were lost, and its own.

@@ -11,9 +11,9 @@
 
 pub mod child;
 mod job;
+mod launcher;
 pub mod limits;
 pub mod link;
-mod program;
 
 pub use job::{FaxError, Report, Settings};
-pub use program::{Document, Modem, Program};
+pub use launcher::{Document, Modem, Program};

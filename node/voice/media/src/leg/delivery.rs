@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::{Leg, LegSettings};
 use crate::jitter::JitterBuffer;
 use crate::limits;
-use crate::received::{Arrival, ReceivedPacket};
+use crate::received_packet::{Arrival, ReceivedPacket};
 use crate::reorder::ReorderVerdict;
 use crate::socket::SendBatch;
 use crate::track::Track;

@@ -11,7 +11,7 @@ use crate::rtp::Packet;
 use crate::socket::SendBatch;
 use crate::types::{Codec, Digit, LegKey, LegMedia};
 use crate::worker::LegEventSink;
-use crate::{clock, inband_dtmf, limits, outgoing};
+use crate::{inband_dtmf, limits, outgoing, rtp_clock};
 
 /// Every feature code starts with this digit.
 const STAR: char = '*';
@@ -197,7 +197,7 @@ impl Leg {
         };
         // The marker is set on the first packet of each event (RFC 4733 §2.5.1.2).
         position.first = first;
-        clock::convert_event(&mut payload, SAMPLE_RATE, media.dtmf_clock_rate);
+        rtp_clock::convert_event(&mut payload, SAMPLE_RATE, media.dtmf_clock_rate);
         let header = self.header(position, payload_type, false);
         let sent = batch.push(target, |buffer| {
             let length = write_packet(&header, &payload, buffer)?;

@@ -11,7 +11,7 @@ use crate::codec;
 use crate::event::Event;
 use crate::limits;
 use crate::noise::{NoiseGenerator, NoiseParams};
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
 use crate::rtp::Packet;
 use crate::types::{Codec, LegMedia};
 use crate::worker::LegEventSink;

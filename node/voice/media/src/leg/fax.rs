@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::Leg;
 use crate::codec;
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
 use crate::socket::SendBatch;
 use crate::worker::LegEventSink;
 

@@ -7,7 +7,7 @@ use crate::fax::link::{self, MESSAGE_BYTES_MAX, Message};
 
 use super::Leg;
 use crate::g711::{self, Law};
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
 use crate::socket::SendBatch;
 use crate::types::LegMedia;
 use crate::worker::LegEventSink;

@@ -11,7 +11,7 @@ use super::{Leg, LegSettings};
 use crate::ebpf::{PacketRun, RelayEntry, RtpEndpoints};
 use crate::limits;
 use crate::outgoing::RelayedPacket;
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
 use crate::rtp::{Header, Packet};
 use crate::types::Codec;
 use crate::worker::LegEventSink;

@@ -13,7 +13,7 @@ const SEQUENCE_CYCLE: u64 = 1 << 16;
 const WINDOW_SIZE: u64 = 128;
 /// Timestamps this far before a stream's first packet count as used, because another node may have received them:
 /// 140 minutes at 8 kHz.
-const UNSEEN_PAST: u32 = 1 << 26;
+const ASSUMED_SEEN_SAMPLES: u32 = 1 << 26;
 
 /// A sliding window of seen packet indices.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -120,7 +120,7 @@ impl InboundStream {
 
     /// Records the timestamp of an authenticated packet.
     pub(super) fn record_timestamp(&mut self, index: u64, timestamp: u32) {
-        let length = if self.previous_spans.is_empty() { UNSEEN_PAST } else { 0 };
+        let length = if self.previous_spans.is_empty() { ASSUMED_SEEN_SAMPLES } else { 0 };
         let first = Span { highest: index, earliest: timestamp.wrapping_sub(length), length };
         self.span.get_or_insert(first).extend(index, timestamp);
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::{Emit, FRAME, FRAME_TIME, Frame, Output, SILENCE};
 use crate::codec::Decoder;
 use crate::g711::{self, Law};
-use crate::received::{OwnedPacket, ReceivedPacket};
+use crate::received_packet::{OwnedPacket, ReceivedPacket};
 use crate::types::Codec;
 
 /// How long to wait for a missing packet after its predecessor, and how many later packets to hold meanwhile.

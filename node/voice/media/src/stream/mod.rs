@@ -19,7 +19,7 @@ pub use self::tap::Tap;
 use crate::codec::Encoder;
 use crate::g711::{self, Law};
 use crate::limits;
-use crate::received::ReceivedPacket;
+use crate::received_packet::ReceivedPacket;
 
 /// Samples in a [`Frame`].
 const FRAME: usize = 160;

@@ -7,7 +7,7 @@ mod common;
 mod dtmf_fallback;
 mod dtmf_tones;
 mod fax;
-mod files;
+mod file_formats;
 mod g722_endpoints;
 mod impaired;
 mod keepalive;

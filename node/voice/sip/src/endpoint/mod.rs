@@ -7,10 +7,10 @@
 mod config;
 mod flood;
 mod handler;
+mod io;
 mod orphaned;
 mod receive;
 mod restore;
-mod wire;
 
 pub use config::EndpointConfig;
 pub use handler::{FlowResolver, Handler, IncomingInvite, IncomingRequest, retry_after};
@@ -90,7 +90,7 @@ impl std::fmt::Debug for Endpoint {
 pub(crate) struct EndpointCore {
     weak_self: Weak<EndpointCore>,
     pub(crate) transport: Arc<Transport>,
-    lease: Mutex<wire::SendLease>,
+    lease: Mutex<io::SendLease>,
     pub(crate) table: TransactionTable,
     timers: Timers,
     legs: Vec<Mutex<HashMap<LegToken, Arc<LegCell>>>>,

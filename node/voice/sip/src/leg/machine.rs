@@ -3,8 +3,8 @@
 use super::bye::ByeDelivery;
 use super::info::InfoQueue;
 use super::ok_probe::OkProbe;
+use super::prack::{EarlyDialog, ReliableProvisionals};
 use super::refer::Refer;
-use super::reliable::{EarlyDialog, ReliableProvisionals};
 use super::roaming::RequestSource;
 use super::uac::UacInvite;
 use super::uas::UasInvite;

@@ -2,7 +2,7 @@
 
 use super::machine::{LegMachine, Phase, adopt_dialog, sdp_version};
 use super::ok_probe::OkProbe;
-use super::reliable::ReliableProvisionals;
+use super::prack::ReliableProvisionals;
 use super::update::retry_later_response;
 use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::dialog::Dialog;

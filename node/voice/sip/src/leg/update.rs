@@ -3,7 +3,7 @@
 
 use super::LegEvent;
 use super::machine::{LegMachine, Phase};
-use super::reliable::ReliableProvisionals;
+use super::prack::ReliableProvisionals;
 use super::uas::{UasInvite, final_response};
 use crate::endpoint::{ALLOW, EndpointCore, SUPPORTED};
 use crate::message::{HeaderName, Method, Request, Response, response_to};

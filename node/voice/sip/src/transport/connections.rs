@@ -4,7 +4,7 @@
 //! [`limits::CONNECTION_UNUSED_MAX`], or earlier when the table is full: the source with the most unused connections
 //! then loses its oldest. A new phone can therefore always connect, however many idle connections others hold.
 
-use super::guard::source_key;
+use super::rate_limit::source_key;
 use crate::limits;
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};

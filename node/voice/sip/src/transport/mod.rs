@@ -7,31 +7,31 @@
 
 mod connections;
 mod framer;
-mod guard;
 mod handshake_limiter;
+mod nat;
 mod protocol;
-mod public;
+mod rate_limit;
+mod released_listeners;
 mod tcp;
 mod tls;
 mod udp;
-mod vacated;
 mod websocket;
 
 pub use framer::Framer;
-pub(crate) use guard::source_key;
-pub use guard::{Network, Peers, RateLimits, SourceRestriction};
+pub use nat::PublicAddress;
 pub use protocol::{Ports, Protocol};
-pub use public::PublicAddress;
+pub(crate) use rate_limit::source_key;
+pub use rate_limit::{Network, Peers, RateLimits, SourceRestriction};
+pub use released_listeners::VacatedListeners;
 pub use tls::{LocalCertResolver, TlsClient, TlsServer};
 pub use udp::FloodBudget;
-pub use vacated::VacatedListeners;
 
 use crate::limits;
 use crate::message::{HeaderName, Response};
 use crate::stats::{DropReason, Stats};
 use bytes::Bytes;
-use guard::FloodGuard;
 use parking_lot::{Mutex, RwLock};
+use rate_limit::FloodGuard;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};

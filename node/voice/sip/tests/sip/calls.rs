@@ -413,7 +413,7 @@ async fn messages_are_relayed_to_the_owning_node() {
 }
 
 #[tokio::test]
-async fn held_messages_are_flushed_only_in_the_same_era() {
+async fn held_messages_are_flushed_only_in_the_same_lease_generation() {
     let (a, b) = (test_ua(), test_ua());
     let (caller, _caller_events, _callee, _callee_events) = establish_call(&a, &b).await;
     let sent = || a.endpoint.stats().sent_total();

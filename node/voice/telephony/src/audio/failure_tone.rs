@@ -2,7 +2,7 @@
 
 use strowger_media::clip::SAMPLE_RATE;
 use strowger_media::{Clip, Tone, ToneZone};
-use strowger_model::ivr::speech::CallFailure;
+use strowger_model::ivr::announcement::CallFailure;
 
 /// The tone repeats in whole cadences until it has lasted this long.
 const SAMPLES_MIN: usize = 2 * SAMPLE_RATE as usize;

@@ -9,7 +9,7 @@ use strowger_audio::speech::prompt_pack::Phrase;
 use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, ToneZone};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::ids::{BlobId, LegId};
-use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
 use strowger_supervisor::task;
 use tracing::{debug, warn};
 
@@ -17,7 +17,7 @@ use super::{failure_tone, quality, rtp_timeout};
 use crate::Shared;
 use crate::legs::dtmf::{self, DtmfPress};
 use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
-use crate::signalling::late_notice;
+use crate::signalling::late_answer;
 
 const MISSING_MUSIC_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -156,7 +156,7 @@ fn send_to_actor(shared: &Shared, leg: LegId, event: LegEvent) -> bool {
 
 fn play_ended(shared: &Shared, id: LegId, token: PlayToken) {
     match shared.legs.finish_play(id, token) {
-        Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_notice::on_played(shared, id),
+        Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_answer::on_played(shared, id),
         Some((call, audio)) => report_played(shared, call, id, audio),
         None => {}
     }

@@ -325,7 +325,7 @@ struct Counts {
 impl AudioQualityTracker {
     /// Counts five seconds of audio from a trunk, or else from a phone.
     fn count(&self, trunk: Option<TenantKey<TrunkName>>, leg: LegId, interval: &QualityInterval) {
-        strowger_platform::usage::count_rtp(interval.packets, interval.lost);
+        strowger_platform::resource_usage::count_rtp(interval.packets, interval.lost);
         let mos = interval.mos();
         let mut counts = self.counts.lock();
         let kind = usize::from(trunk.is_some());

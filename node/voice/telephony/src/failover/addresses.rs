@@ -137,7 +137,7 @@ async fn reconcile(shared: &Arc<Shared>, progress: &mut ReconcileState) -> bool 
         remove_stale_routes(shared, &held).await;
     }
     release_routes(shared, endpoint, &rows).await;
-    let bound = release_unheld(shared, endpoint, &held).await;
+    let bound = release_addresses_not_held(shared, endpoint, &held).await;
     progress.ports_reserved.retain(|address| held.contains(address));
     progress.failing_since.retain(|address, _| held.contains(address));
     let mut done = true;
@@ -177,7 +177,7 @@ async fn reconcile(shared: &Arc<Shared>, progress: &mut ReconcileState) -> bool 
 
 /// Releases the addresses that this node does not hold, except fallback addresses in use. Returns those bound
 /// beforehand.
-async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
+async fn release_addresses_not_held(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
     shared.release_fallbacks(endpoint).await;
     let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
     for address in bound.difference(held) {

@@ -31,7 +31,7 @@ use rtnetlink::Handle;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo};
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_model::cluster::host::AddressBarReason;
-use strowger_platform::descriptors::move_to_low_fd;
+use strowger_platform::fd_limit::move_to_low_fd;
 use strowger_platform::networks::network_of;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;

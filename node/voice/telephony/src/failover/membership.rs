@@ -40,8 +40,8 @@ impl Membership for Member {
         self.0.can_act()
     }
 
-    fn surrender_lease(&self, declared: TimeMs) {
-        self.0.surrender_lease(declared.0);
+    fn relinquish_lease(&self, declared: TimeMs) {
+        self.0.relinquish_lease(declared.0);
     }
 
     fn is_leader(&self) -> bool {

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use strowger_actors::ports::DtmfRecipient;
 use strowger_media::Digit;
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::TrunkDtmfMode;
 use tracing::debug;
 

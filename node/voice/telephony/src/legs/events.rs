@@ -16,13 +16,14 @@ use tracing::{debug, info};
 
 use super::super::Shared;
 use super::{
-    LegEntry, accept_sdp, audio_status, declined, early_media, end_sip, ended_event, fax, on_actor_started,
-    on_answered, outgoing, redirect, refer, renegotiation, report_event, report_session_update, resume, roaming, srtp,
+    LegEntry, accept_sdp, audio_status, early_media, end_sip, ended_event, fax, on_actor_started, on_answered,
+    outgoing, redirect, refer, renegotiation, report_event, report_session_update, resume, roaming, srtp,
+    unresponsive_forks,
 };
 use crate::audio::allowed_hosts::ReturnRoutability;
-use crate::signalling::late_notice;
+use crate::signalling::late_answer;
 use crate::signalling::leg_events::QueuedLegEvent;
-use crate::trunk::{missing_ack, rejections, responses};
+use crate::trunk::{breaker_feedback, missing_ack, rejection_alarms};
 
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
@@ -95,8 +96,8 @@ fn on_unknown_dialog(shared: &Shared, leg: LegId) {
 }
 
 fn dispatch(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
-    rejections::on_leg_event(shared, leg, &event);
-    responses::on_leg_event(shared, leg, &event);
+    rejection_alarms::on_leg_event(shared, leg, &event);
+    breaker_feedback::on_leg_event(shared, leg, &event);
     if matches!(event, SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }) {
         let confirm = |entry: &mut LegEntry| entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
         shared.legs.with_entry(leg, confirm);
@@ -106,11 +107,11 @@ fn dispatch(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::Ringing => early_media::on_progress(shared, leg, 180, None),
         SipEvent::Progress { status, sdp } => early_media::on_progress(shared, leg, status, sdp.as_deref()),
         SipEvent::EarlyMedia { authorised } => early_media::authorise(shared, leg, authorised),
-        SipEvent::Answered { sdp, .. } if late_notice::is_ended(shared, leg) => {
-            late_notice::on_crossed_answer(shared, leg, sdp.as_deref());
+        SipEvent::Answered { sdp, .. } if late_answer::is_ended(shared, leg) => {
+            late_answer::on_crossed_answer(shared, leg, sdp.as_deref());
         }
         SipEvent::Answered { sdp, .. } => on_answered(shared, leg, sdp.as_deref()),
-        SipEvent::Crossed { sdp } => late_notice::on_crossed_answer(shared, leg, sdp.as_deref()),
+        SipEvent::Crossed { sdp } => late_answer::on_crossed_answer(shared, leg, sdp.as_deref()),
         SipEvent::Acked { sdp: Some(sdp) } => {
             if let Err(reason) = accept_sdp(shared, leg, &sdp) {
                 info!(%leg, %reason, "unacceptable SDP answer in ACK");
@@ -123,12 +124,12 @@ fn dispatch(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             report_event(shared, leg, outgoing::failure_event(shared, leg, cause));
         }
         SipEvent::Failed { status, q850, .. } => {
-            declined::on_rejected(shared, leg, status);
+            unresponsive_forks::on_rejected(shared, leg, status);
             let cause = srtp::rejection_cause(shared, leg, (status, q850));
             report_event(shared, leg, outgoing::failure_event(shared, leg, cause));
         }
         SipEvent::Redirected { status, contacts } => {
-            declined::on_redirected(shared, leg);
+            unresponsive_forks::on_redirected(shared, leg);
             let forward = redirect::redirect_numbers(shared, leg, status, &contacts);
             let ended = LegEvent::Ended {
                 sip_call_id: String::new(),

@@ -30,7 +30,7 @@ use crate::limits;
 use crate::network::transports;
 use crate::registrar::bindings;
 use crate::security::extension_limits::RtpPortPermit;
-use crate::signalling::{auto_answer, caller_id, diversion, late_notice, leg_events};
+use crate::signalling::{auto_answer, caller_id, diversion, late_answer, leg_events};
 use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::dns::{self, protocol_of};
 use crate::trunk::routing;
@@ -306,7 +306,7 @@ impl NodeLegs {
         let caller_identity = connected_party::caller_id_for(shared, call, leg, role);
         let (trunk_timeout, language) = {
             let state = shared.state.read();
-            let language = late_notice::language(&state, call, role);
+            let language = late_answer::language(&state, call, role);
             (state.trunk_timeout(call, row), language)
         };
         let phone_timeout = phone_response_timeout(shared, call, leg);

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::ports::{AudioSaveResult, LegEvent};
+use strowger_audio::recording::assembly::{Layout, RATE};
 use strowger_audio::recording::catalog::Catalog;
-use strowger_audio::recording::layout::{Layout, RATE};
 use strowger_audio::recording::vad::{self, Content};
 use strowger_audio::recording::writer;
 use strowger_media::LegKey;
 use strowger_model::command::Command;
 use strowger_model::ids::{LegId, RecordingId};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::limits::{MESSAGE_SAVE_TIMEOUT_MS, RECORDING_REPLICAS};
 use strowger_model::recording::RecordedLegs;
 use strowger_model::time::TimeMs;

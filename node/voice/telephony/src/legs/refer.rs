@@ -21,7 +21,7 @@ pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, repl
     let found = shared.with_call(leg, |state, call| {
         // The old owner of the leg may have committed this request.
         let is_committed = call.transfer_report_for(leg).is_some_and(|report| report.request == request);
-        let is_conference_transfer = replaces.is_some() && state.can_transfer_seat(call, leg);
+        let is_conference_transfer = replaces.is_some() && state.can_transfer_into_room(call, leg);
         let is_allowed = (is_conference_transfer || state.can_transfer(call, leg))
             && call.leg(leg).is_some_and(|leg| leg.external.is_none());
         Some((is_committed, is_allowed))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::ports::{AudioMissing, LegEvent};
-use strowger_audio::recording::layout::RATE;
+use strowger_audio::recording::assembly::RATE;
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_model::ids::{LegId, RecordingId};
 use strowger_supervisor::task;

@@ -24,7 +24,7 @@ use crate::audio::playback::leg_key;
 use crate::audio::session::MediaSession;
 use crate::audio::srtp_policy::is_secure_flow;
 use crate::failover::checkpoint::SrtpCheckpoint;
-use crate::trunk::rejections;
+use crate::trunk::rejection_alarms;
 
 /// SSRCs whose rollover counters are stored: the current and the previous one.
 const ROLLOVER_STREAMS_MAX: usize = 2;
@@ -178,7 +178,7 @@ pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16,
         let offered = |entry: &mut LegEntry| (entry.must_be_encrypted(), entry.srtp_fallback.is_some());
         match shared.legs.with_entry(leg, offered) {
             Some((true, _)) => cause = Cause::UNENCRYPTED,
-            Some((false, false)) if rejections::report_srtp_required(shared, leg) => {
+            Some((false, false)) if rejection_alarms::report_srtp_required(shared, leg) => {
                 return Cause::PLAIN_RTP_REFUSED;
             }
             Some((false, _)) | None => {}

@@ -9,7 +9,7 @@ use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::{NodeLegs, ended_event, report_event};
-use crate::signalling::late_notice;
+use crate::signalling::late_answer;
 
 /// Time after our BYE or CANCEL at which a leg is considered ended.
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,7 +43,7 @@ impl NodeLegs {
         };
         task::spawn(async move {
             tokio::time::sleep_until(ticker::aligned_deadline(timeout)).await;
-            if let Some(remaining) = late_notice::time_left(&shared, leg) {
+            if let Some(remaining) = late_answer::time_left(&shared, leg) {
                 tokio::time::sleep(remaining + timeout).await;
             }
             let is_live = shared.legs.with_entry(leg, |entry| !entry.ended).unwrap_or(false);

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_audio::speech::tts::caller::TtsRenderer;
+use strowger_audio::speech::tts::render::TtsRenderer;
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_model::ids::LegId;
-use strowger_model::ivr::text::SpokenText;
+use strowger_model::ivr::tts_template::SpokenText;
 use strowger_supervisor::task;
 
 use super::{LegEntry, NodeLegs};

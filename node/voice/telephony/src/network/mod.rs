@@ -3,5 +3,5 @@
 pub mod dual_stack;
 pub mod nat;
 mod reachability;
-pub(crate) mod selection;
+pub(crate) mod source_address;
 pub mod transports;

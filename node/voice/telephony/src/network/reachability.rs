@@ -11,7 +11,7 @@ use strowger_model::ids::TrunkName;
 use strowger_model::site::{FailoverMode, Site, TrunkSpec};
 use strowger_model::trunk::TrunkState;
 
-use super::selection::{route_source, subnet_of};
+use super::source_address::{route_source, subnet_of};
 use crate::Shared;
 use crate::trunk::{dns, routing};
 

@@ -291,7 +291,7 @@ struct ExtensionView<'l> {
 impl<'l> ExtensionView<'l> {
     fn new(state: &'l State, watched: &'l TenantKey<Extension>, node: NodeId) -> Self {
         let mut activity = state.activity_of(watched);
-        if state.is_feature_lit(watched) {
+        if state.is_feature_blf_on(watched) {
             // Phones light a BLF key for a confirmed dialog, and dial its number when it is pressed.
             activity.active = Some(ExtensionCall { leg: LegId::default(), is_initiator: false });
         }

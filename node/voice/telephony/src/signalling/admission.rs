@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use strowger_actors::arrivals::{ArrivalPermit, ArrivalPriority};
+use strowger_actors::arrival_limiter::{ArrivalPermit, ArrivalPriority};
 use strowger_actors::call_limiter::CallPermit;
 use strowger_actors::command_client::CommandError;
 use strowger_actors::withdrawal::Withdrawal;
@@ -43,7 +43,7 @@ use crate::security::auth::{self, SenderIdentity};
 use crate::security::extension_limits::{RateLimitedRequest, RtpPortPermit, UnackedPermit};
 use crate::security::guests::{GuestPermit, GuestRejection};
 use crate::security::return_routability;
-use crate::trunk::{carrier, missing_ack, rejections};
+use crate::trunk::{carrier, missing_ack, rejection_alarms};
 use crate::{Shared, legs};
 
 /// Send 100 Trying after this long, before the caller retransmits the INVITE.
@@ -154,7 +154,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             let line = (&from, to.as_str());
             let rejection = srtp_policy::rejection_reason(&site, line, &offer, &invite.flow());
             let reason = rejection.as_ref().map(|(cause, _)| *cause);
-            rejections::on_offer(shared, (&tenant, &from, source), (&offer, reason));
+            rejection_alarms::on_offer(shared, (&tenant, &from, source), (&offer, reason));
             if let Some(rejection) = rejection {
                 return reject_unencrypted(shared, invite, rejection);
             }
@@ -500,7 +500,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         replaces: admitted.replaces,
         external_numbers,
         data: match admitted.from.trunk.is_some() && shared.state.read().has_level(2) {
-            true => super::carrier_data::parse_variables(&invite.request().headers, &admitted.site.numbering),
+            true => super::inbound_headers::parse_variables(&invite.request().headers, &admitted.site.numbering),
             false => Default::default(),
         },
         is_guest: is_unauthenticated && !shared.trusts(source) && !is_local_host(source),
@@ -609,7 +609,7 @@ fn contact(request: &Request) -> Option<String> {
 fn reject_early(shared: &Shared, invite: IncomingInvite, reason: GuestRejection, cause: Cause) {
     shared.guests.count_rejection(reason);
     if reason == GuestRejection::TooManyCalls {
-        rejections::on_guest_limit(shared, invite.flow().remote.ip());
+        rejection_alarms::on_guest_limit(shared, invite.flow().remote.ip());
     }
     let response = rejection_response(&invite, cause);
     invite.reject_without_retransmit(&response);

@@ -2,7 +2,7 @@
 
 use strowger_media::Digit;
 use strowger_model::ids::LegId;
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use tracing::debug;
 
 use crate::Shared;

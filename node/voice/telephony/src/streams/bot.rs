@@ -9,9 +9,9 @@ use strowger_actors::ports::LegEvent;
 use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
 use strowger_model::call::data::{Variables, is_private};
 use strowger_model::ids::LegId;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_model::ivr::speech::DtmfDigit;
-use strowger_platform::failure::redact;
+use strowger_platform::external_error::redact;
 use tokio::sync::mpsc;
 
 use super::connection::{Connection, Failure};

@@ -10,7 +10,7 @@ use strowger_media::LegKey;
 use strowger_media::stream::{FRAME_TIME, Tap};
 use strowger_model::ids::RecordingId;
 use strowger_model::recording::RecordedLegs;
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 
 use super::connection::{Connection, Failure};
 use super::{Stream, runtime};

@@ -18,7 +18,7 @@ use strowger_model::call::CallRow;
 use strowger_model::call::data::Variables;
 use strowger_model::ids::{CallId, TenantId};
 use strowger_model::site::StreamSpec;
-use strowger_platform::failure::redact;
+use strowger_platform::external_error::redact;
 use strowger_platform::operator_error::code;
 use strowger_platform::runtime::SideRuntime;
 use tokio::sync::Notify;

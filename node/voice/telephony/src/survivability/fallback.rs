@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use crate::Shared;
 use crate::failover::interface::is_local_host;
-use crate::network::selection::route_source;
+use crate::network::source_address::route_source;
 
 /// The bound fallback addresses, each with the service address that anchors its calls.
 #[derive(Default)]
@@ -41,7 +41,7 @@ impl Shared {
         if endpoint.bound_for(address).is_some() {
             return Some(address);
         }
-        // Listed before it is bound, or `addresses::release_unheld` would release it.
+        // Listed before it is bound, or `addresses::release_addresses_not_held` would release it.
         let anchor = self.primary_address(source);
         self.fallbacks.0.lock().insert(address, anchor);
         let _runtime = self.runtime.enter();

@@ -13,7 +13,7 @@ use strowger_model::command::{Command, Reply};
 use strowger_model::crm::Direction;
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::CallId;
-use strowger_platform::durable;
+use strowger_platform::atomic_file;
 use strowger_platform::operator_error::code;
 use tokio::task::spawn_blocking;
 use tracing::{error, info};
@@ -39,7 +39,7 @@ pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
             }
             raise_alarm(&shared, &entry.0);
             let (path, bytes) = (directory.join(call.to_string()), encode_row(&entry.0));
-            if let Ok(Err(reason)) = spawn_blocking(move || durable::write(&path, &bytes)).await {
+            if let Ok(Err(reason)) = spawn_blocking(move || atomic_file::write(&path, &bytes)).await {
                 error!(%call, %reason, "cannot journal an emergency call");
             }
             entries.insert(call, entry);

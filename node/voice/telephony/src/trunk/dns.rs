@@ -17,7 +17,7 @@ use strowger_model::ids::TrunkName;
 use strowger_model::operations::node_alarm::Severity;
 use strowger_model::site::TrunkSpec;
 use strowger_platform::alarms::NodeAlarms;
-use strowger_platform::failure::Backoff;
+use strowger_platform::external_error::Backoff;
 use strowger_platform::operator_error::code;
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol};

@@ -1,13 +1,13 @@
 //! SIP trunks: carrier accounts, registration, DNS and TLS, and alarms about misconfigured carriers.
 
 mod accounts;
+pub(crate) mod breaker_feedback;
 pub mod carrier;
 pub mod dns;
 pub mod missing_ack;
 pub mod registration;
-pub mod rejections;
-pub(crate) mod responses;
-pub mod route_check;
+pub mod rejection_alarms;
+pub mod return_route;
 pub mod routing;
 pub mod tls;
 pub mod unknown_did;

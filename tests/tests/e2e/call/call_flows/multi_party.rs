@@ -12,7 +12,7 @@ use super::fixture::{
     CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, external_phone, hang_up, segments,
 };
 use crate::failover::reinvite::{assert_tone, auto_answer};
-use crate::media::mixes::{assert_mix_minus, assert_only_tones, assert_tone_absent};
+use crate::media::mixed_audio::{assert_mix_minus, assert_only_tones, assert_tone_absent};
 
 /// The tone of a fourth party.
 const FOURTH_HZ: u32 = 1_040;

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use strowger_tests::manual;
+use strowger_tests::doc_steps;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::fixture::SERVER;
@@ -37,7 +37,7 @@ impl Protocol {
             Self::Ami => ("integrators/ami.md", "| Action |", &[][..]),
             Self::Csta => ("integrators/csta.md", "| Service |", &CSTA_SESSION[..]),
         };
-        let page = manual::page(page);
+        let page = doc_steps::page(page);
         let (_, table) = page.split_once(header).expect("a table of requests");
         let cells = table.lines().skip(2).map_while(|row| row.split('|').nth(1));
         let mut names: Vec<String> = cells

@@ -8,7 +8,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::Client;
 use super::{Phones, login_as, start};
-use crate::media::mixes::assert_only_tones;
+use crate::media::mixed_audio::assert_only_tones;
 
 const DID: &str = "+4930555010";
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_tests::manual;
+use strowger_tests::doc_steps;
 
 use super::asterisk::read;
 use super::client::Message;
@@ -93,7 +93,7 @@ fn recorded() -> HeaderSets {
 }
 
 fn section(title: &str) -> String {
-    let page = manual::page("integrators/ami-events.md");
+    let page = doc_steps::page("integrators/ami-events.md");
     let section = page.split("\n### ").find(|part| part.starts_with(title));
     section.expect("the section exists in the manual").to_owned()
 }

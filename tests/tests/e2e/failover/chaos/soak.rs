@@ -5,10 +5,10 @@
 mod backup;
 mod campaign;
 mod fax;
+mod leak_checks;
 mod recordings;
-mod resources;
-mod stored;
-mod text;
+mod stored_data;
+mod text_channels;
 mod workload;
 
 use std::time::{Duration, Instant};
@@ -18,8 +18,8 @@ use strowger_tests::netns_cluster::{NetnsCluster, service};
 use strowger_tests::rng::SeededRng;
 
 use self::backup::Backup;
-use self::resources::Usage;
-use self::stored::Stored;
+use self::leak_checks::Usage;
+use self::stored_data::Stored;
 use self::workload::{Audit, Traffic};
 use super::checks::Checks;
 use super::clients::Clients;
@@ -50,7 +50,7 @@ fn soak_with_node_kills_loses_and_leaks_nothing() {
     let baseline = Usage::idle(&soak.cluster, checks_growth);
     let samples = soak.run(&mut traffic, minutes - warm_up);
     let mut leaks = Usage::idle(&soak.cluster, checks_growth).leaks_since(&baseline);
-    leaks.extend(resources::heap_leak(&samples));
+    leaks.extend(leak_checks::heap_leak(&samples));
     if checks_growth {
         soak.checks.failures.extend(leaks);
     } else {
@@ -79,7 +79,7 @@ impl Soak {
             .replace("name = \"main\"", "name = \"main\"\nrecord = 'always'");
         let mut cluster = NetnsCluster::start(&base, &passwords())?;
         let backup = Backup::enable(&mut cluster);
-        let mut workloads = text::workloads(&cluster, &smpp);
+        let mut workloads = text_channels::workloads(&cluster, &smpp);
         workloads.push(Box::new(recordings::Voicemail::default()));
         workloads.push(Box::new(fax::Fax::new(&cluster)));
         workloads.push(Box::new(campaign::Campaign::new()));
@@ -88,7 +88,7 @@ impl Soak {
         std::fs::write(&file, base + &sections).expect("writable");
         assert_success(cluster.command(&["site", "apply", &file.to_string_lossy()]));
         cluster.wait_caught_up();
-        text::await_connectors(&cluster);
+        text_channels::await_connectors(&cluster);
 
         let mut rng = SeededRng::new(seed);
         let calls = env_var("STROWGER_CALLS").unwrap_or(40);

@@ -8,7 +8,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{CALLER_HZ, CallSetup, Case, Fixture, OTHER_HZ, noop};
 use crate::failover::reinvite::{assert_tone, auto_answer};
-use crate::media::mixes::{assert_mix_minus, assert_only_tones};
+use crate::media::mixed_audio::{assert_mix_minus, assert_only_tones};
 
 /// The tone of a third party.
 const THIRD_HZ: u32 = 880;

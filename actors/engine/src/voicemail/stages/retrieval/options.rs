@@ -2,8 +2,8 @@
 
 use strowger_model::call::stage::{RetrievalStep, Stage, VoicemailRetrieval};
 use strowger_model::ids::CallId;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::MenuAnswer;
-use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::operations::event::Value;
 use strowger_model::security::user::PinHash;
 use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailRow};

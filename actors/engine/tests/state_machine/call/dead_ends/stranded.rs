@@ -5,10 +5,10 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::Command;
 use strowger_model::ids::{CallId, LegId};
-use strowger_model::ivr::speech::CallFailure;
+use strowger_model::ivr::announcement::CallFailure;
 
 use super::{add_mailbox, failure_announcement};
-use crate::call::join::attended_transfer;
+use crate::call::attended_transfer::attended_transfer;
 use crate::harness::{World, held, site};
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones, refer, transfer_status};
 

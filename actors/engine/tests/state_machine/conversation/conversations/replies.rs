@@ -2,7 +2,7 @@
 
 use strowger_model::conversation::{SendResult, keywords};
 use strowger_model::limits::DAY_MS;
-use strowger_model::outbound::recipient::address_key;
+use strowger_model::outbound::personalisation::address_key;
 use strowger_model::outbound::task::dnc_entries;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! The standard reports on calls and agents.
 
 use strowger_model::crm::case::{CaseChange, NewCase};
-use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_model::ivr::announcement::{Announcement, Language};
 
 use super::*;
 

@@ -7,9 +7,9 @@ use strowger_platform::operator_error::OperatorError;
 use super::client_admin::is_owned;
 use super::scope::Scope;
 use super::{Editor, TARGET_KEYS, forbidden, is_delegated};
-use crate::edit::changes::Settings;
 use crate::edit::schema::{self, Key, Section};
-use crate::edit::{Draft, Objects, identity, not_found};
+use crate::edit::version_diff::Settings;
+use crate::edit::{Draft, Objects, not_found, object_names};
 
 /// Suggestions per key; other values can still be entered.
 const CHOICES_MAX: usize = 200;
@@ -48,7 +48,7 @@ impl Editor {
         }
         let scope = Scope::new(self, draft)?;
         let requested =
-            name.map(|name| identity::normalise(section, &self.qualified_name(section.name, name))).transpose()?;
+            name.map(|name| object_names::normalise(section, &self.qualified_name(section.name, name))).transpose()?;
         let objects: Vec<SiteObject> = self
             .visible_objects(&scope, draft, section)?
             .into_iter()

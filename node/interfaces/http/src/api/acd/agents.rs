@@ -6,7 +6,7 @@ use strowger_analytics::statistics::StatsGrouping;
 use strowger_api as api;
 use strowger_api::ops::AgentQuery;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Reader;
 
 use super::supervisor_dashboard::cached_json;

@@ -6,7 +6,7 @@ use strowger_api as api;
 use strowger_model::command::{Action, Command};
 use strowger_service::error::ApiError;
 use strowger_service::idempotency;
-use strowger_service::named::{JsonResult, parse_id};
+use strowger_service::name_lookup::{JsonResult, parse_id};
 use strowger_service::reader::Reader;
 
 pub async fn callbacks(reader: Reader) -> JsonResult<Vec<api::Callback>> {

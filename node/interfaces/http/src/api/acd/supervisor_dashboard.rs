@@ -10,7 +10,7 @@ use strowger_api as api;
 use strowger_api::ops::{DashboardQuery, LiveQuery};
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Reader;
 
 pub async fn show(reader: Reader, Query(query): Query<DashboardQuery>) -> Result<Response, ApiError> {

@@ -20,7 +20,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, Disposition};
 use strowger_model::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_model::site::Site;
-use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::statistics::counted_event::DrillDownStat;
 use strowger_model::statistics::statement::StatementStat;
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::code;
@@ -73,7 +73,7 @@ pub async fn cdrs(reader: Reader, Query(query): Query<CdrQuery>) -> Result<Respo
         let _ = sender.blocking_send(Ok(buffer.into()));
     });
     let content_type = [(header::CONTENT_TYPE, "application/json")];
-    Ok((content_type, crate::api::availability::streamed(receiver, producer)).into_response())
+    Ok((content_type, crate::api::readiness_gate::streamed(receiver, producer)).into_response())
 }
 
 pub async fn page(reader: Reader, Query(query): Query<CdrQuery>) -> Result<Json<api::CdrPage>, ApiError> {

@@ -13,7 +13,7 @@ use strowger_service::commit::unexpected_reply;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-use crate::api::pbx::forwarding;
+use crate::api::pbx::number_normalisation;
 use crate::limits;
 
 /// Whether the principal may auto-answer a phone, which opens its microphone: the agent signed in at it, an
@@ -56,7 +56,7 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
         return Err(ApiError::bad_request(what, "enter the number as dialled"));
     }
     let to = reader.resolve_redial(&tenant, &extension, to)?;
-    let to = forwarding::normalise_numbers(reader, vec![to]).await.concat();
+    let to = number_normalisation::normalise_numbers(reader, vec![to]).await.concat();
     let extension = Extension::from(extension);
     let site = reader.site().ok();
     let from = Caller::from_extension(extension.clone());

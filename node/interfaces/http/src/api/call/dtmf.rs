@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use strowger_model::call::control::{DTMF_PAUSE, DtmfSequence};
-use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_service::error::ApiError;
 
 const DIGITS: RangeInclusive<usize> = 1..=64;

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Reader;
 use strowger_service::view;
 

@@ -15,7 +15,7 @@ use strowger_api::{Cdr, ops};
 use strowger_background::reporting::format::{NONE, duration, translator, url};
 use strowger_formats::document::{Cell, Document, Field, Form, Section, Table};
 use strowger_model::ids::AgentId;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;

@@ -16,7 +16,7 @@ use strowger_model::operations::event::{EventRow, event_key};
 use strowger_model::ports::{NodeNumber, RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_model::time::TimeMs;
-use strowger_platform::peer::{self, PeerRequest, SipMessages};
+use strowger_platform::peer_rpc::{self, PeerRequest, SipMessages};
 use strowger_service::call::cdr_search;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
@@ -103,7 +103,7 @@ pub(crate) async fn collect_sip_messages(
         let request = PeerRequest::Ladder(sip_call_ids.clone());
         requests.spawn(async move {
             let deadline = limits::LADDER_DEADLINE;
-            (node, peer::send_request(&cluster, node, &request, deadline).await)
+            (node, peer_rpc::send_request(&cluster, node, &request, deadline).await)
         });
     }
     let facade = Arc::clone(&context.facade);

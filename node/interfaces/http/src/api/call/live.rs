@@ -7,7 +7,7 @@ use strowger_api as api;
 use strowger_api::ops::CallQuery;
 use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Reader;
 
 pub async fn calls(reader: Reader, Query(query): Query<CallQuery>) -> JsonResult<Vec<api::Call>> {

@@ -5,7 +5,7 @@ use strowger_model::command::Rejection;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 
-use crate::api::pbx::forwarding;
+use crate::api::pbx::number_normalisation;
 use crate::limits;
 
 /// Prevents an agent from completing, cancelling or conferencing another party's consultation.
@@ -46,6 +46,6 @@ pub(crate) async fn normalise_transfer(reader: &Reader, mut action: api::Action)
         let next = "use a number such as 1003 or 701";
         return Err(ApiError::bad_request("the number is missing or too long", next));
     }
-    *to = forwarding::normalise_numbers(reader, vec![std::mem::take(to)]).await.concat();
+    *to = number_normalisation::normalise_numbers(reader, vec![std::mem::take(to)]).await.concat();
     Ok(action)
 }

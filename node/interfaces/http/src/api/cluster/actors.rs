@@ -10,7 +10,7 @@ use strowger_actors::placement::ActorId;
 use strowger_api as api;
 use strowger_model::command::Rejection;
 use strowger_model::ids::NodeId;
-use strowger_platform::peer::ActorRequest;
+use strowger_platform::peer_rpc::ActorRequest;
 use strowger_service::NodeContext;
 use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;

@@ -12,10 +12,10 @@ use strowger_model::ids::NodeId;
 use strowger_model::ports::NodeNumber;
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::peer::{self, PeerRequest, PeerStatus};
+use strowger_platform::peer_rpc::{self, PeerRequest, PeerStatus};
 use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};
-use strowger_service::named::{JsonResult, find_by_name};
+use strowger_service::name_lookup::{JsonResult, find_by_name};
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::scope;
 use strowger_service::view::recording::has_lost_audio;
@@ -66,14 +66,14 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
         if node != local_node && !dead {
             requests.spawn(async move {
                 let deadline = limits::PEER_STATUS_DEADLINE;
-                (node, peer::send_request(&cluster, node, &PeerRequest::Status, deadline).await)
+                (node, peer_rpc::send_request(&cluster, node, &PeerRequest::Status, deadline).await)
             });
         }
     }
     let mut statuses = BTreeMap::new();
     // A stalled node does not answer its peers' status requests, so omit its status here too.
     if context.liveness.describe_stall().is_none() {
-        let status = peer::status(&context.cluster, &context.certificates, &context.blobs).await;
+        let status = peer_rpc::status(&context.cluster, &context.certificates, &context.blobs).await;
         statuses.insert(local_node, status);
     }
     while let Some(joined) = requests.join_next().await {

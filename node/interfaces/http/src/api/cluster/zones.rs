@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use strowger_api as api;
 use strowger_service::reader::Unscoped;
-use strowger_service::view::cluster::zones::{self, ReplicaCensus};
+use strowger_service::view::cluster::zones::{self, ReplicaCounts};
 use strowger_supervisor::blocking;
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Zone>> {
@@ -14,9 +14,9 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Zone>> {
         return Json(Vec::new());
     }
     let task_context = Arc::clone(&context);
-    let census_task = blocking(move || ReplicaCensus::take(&*task_context.cluster.rows(), task_context.now()));
-    let (census, missing) = tokio::join!(census_task, context.attachments.missing_by_node());
+    let count_task = blocking(move || ReplicaCounts::take(&*task_context.cluster.rows(), task_context.now()));
+    let (replica_counts, missing) = tokio::join!(count_task, context.attachments.missing_by_node());
     let members = context.cluster.members();
     let state = context.state.read();
-    Json(zones::zones(&state, &members, census.as_ref(), &missing))
+    Json(zones::zones(&state, &members, replica_counts.as_ref(), &missing))
 }

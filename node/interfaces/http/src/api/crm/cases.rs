@@ -27,7 +27,7 @@ use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, reso
 use strowger_service::crm::fields;
 use strowger_service::desktop::notes;
 use strowger_service::error::{ApiError, Body};
-use strowger_service::named::parse_id;
+use strowger_service::name_lookup::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::access_scope::{AccessScope, CaseScope};
 use strowger_service::view;

@@ -23,7 +23,7 @@ use strowger_model::crm::erasure::ManualAction;
 use strowger_model::crm::field::is_email;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::ownership::own_emails;
-use strowger_model::crm::sharing::{SharedAddresses, shared_addresses};
+use strowger_model::crm::shared_address::{SharedAddresses, shared_addresses};
 use strowger_model::crm::{DataSubject, EraseRequest, ErasureRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, CustomerId, ErasureId, TenantId};
@@ -173,7 +173,7 @@ pub async fn export_data(Unscoped(context): Unscoped, Query(query): Query<Person
     audit_request(&context).await?;
     let (chunks, producer) = strowger_background::gdpr::export::spawn_export(context, subject, permit);
     let headers = [(header::CONTENT_TYPE, "application/zip"), (header::CACHE_CONTROL, "no-store")];
-    Ok((headers, crate::api::availability::streamed(chunks, producer)).into_response())
+    Ok((headers, crate::api::readiness_gate::streamed(chunks, producer)).into_response())
 }
 
 fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, OperatorError> {

@@ -8,7 +8,7 @@ pub mod contact_import;
 mod customer_list;
 pub mod customers;
 pub mod gdpr;
-pub mod import_check;
+pub mod import_dry_run;
 pub mod import_runs;
 pub mod leads;
 pub mod merge;
@@ -34,7 +34,7 @@ routes! {
     customer_remove => customers::remove,
     customer_merge => merge::merge,
     customer_import => customers::import,
-    import_check => import_check::check,
+    import_check => import_dry_run::check,
     import_batch_list => customers::imports,
     import_batch_show => customers::progress,
     import_rejects => customers::rejects,

@@ -25,7 +25,7 @@ use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use super::conversation::lists;
-use super::pbx::forwarding::normalise_numbers;
+use super::pbx::number_normalisation::normalise_numbers;
 use crate::limits;
 
 routes! {

@@ -10,7 +10,7 @@ use strowger_api::ops::FlowTestQuery;
 use strowger_model::ids::{FlowName, HoursName, MenuName};
 use strowger_model::ivr::flow::bot::BotReport;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::HoursAt;
 use strowger_site::simulation::SimulatedCaller;

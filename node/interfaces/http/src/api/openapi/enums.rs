@@ -14,7 +14,7 @@ use strowger_model::outbound::task::TaskState;
 use strowger_model::quality::ReviewState;
 use strowger_model::trunk::{TrunkReachability, TrunkState};
 
-use super::complete::{entries, reference};
+use super::postprocess::{entries, reference};
 
 /// Each enum's name, values and uses. A use is `SCHEMA.FIELD` or `PATH.PARAMETER`; the field defaults to `state`, and
 /// `*` is a wildcard. Generated clients reject a value that is missing here.
@@ -135,7 +135,7 @@ fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Val
 
 #[cfg(test)]
 mod tests {
-    use super::super::{complete::complete, derive};
+    use super::super::{derive, postprocess::complete};
     use super::*;
 
     #[test]

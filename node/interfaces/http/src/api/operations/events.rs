@@ -49,7 +49,7 @@ const CLOSE_REVOKED: u16 = 4001;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Events emitted for every queued call. A coalescing stream sends one of each type per batch.
-const ROUTINE: [&str; 7] =
+const COALESCED_EVENTS: [&str; 7] =
     ["agent.state", "call.arrived", "call.queued", "call.offered", "call.ringing", "call.answered", "call.bridged"];
 /// A coalescing stream reads this often under sustained load.
 const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
@@ -334,7 +334,7 @@ async fn send_batch(
             .filter(|row| filter.is_unrestricted() || is_visible(context, &*rows, filter, key, row))
             .filter(|row| !(coalesces && is_repeat(&mut sent, &row.kind)))
             .cloned()
-            .map(|row| match filter.scope().employer() {
+            .map(|row| match filter.scope().login_client() {
                 Some(_) => filter.without_foreign_author(&context.state.read(), row),
                 None => row,
             })
@@ -355,7 +355,7 @@ async fn send_batch(
 
 /// True for a routine event whose type was already sent; otherwise records the type.
 fn is_repeat(sent: &mut Vec<&'static str>, kind: &str) -> bool {
-    let routine = ROUTINE.into_iter().find(|routine| *routine == kind);
+    let routine = COALESCED_EVENTS.into_iter().find(|routine| *routine == kind);
     let is_repeat = routine.is_some_and(|routine| sent.contains(&routine));
     sent.extend(routine.filter(|_| !is_repeat));
     is_repeat
@@ -366,7 +366,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_routine_events_are_coalesced() {
+    fn only_per_call_events_are_coalesced() {
         let mut sent = Vec::new();
         let kinds = ["agent.state", "call.ended", "call.queued", "agent.state", "call.ended"];
         assert_eq!(kinds.map(|kind| is_repeat(&mut sent, kind)), [false, false, false, true, false]);

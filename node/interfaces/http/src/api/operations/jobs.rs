@@ -148,7 +148,7 @@ impl Filter {
                 return Err(ApiError::invalid_choice(format!("invalid job {name} {value:?}"), choices));
             }
             terms.push(match name {
-                "error" => format!("error={}", strowger_platform::failure::redact(value)),
+                "error" => format!("error={}", strowger_platform::external_error::redact(value)),
                 _ => format!("{name}={value}"),
             });
         }

@@ -11,12 +11,12 @@ use strowger_model::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, 
 use strowger_model::crm::case::{CaseChange, CaseEdit};
 use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, TenantId};
 use strowger_model::number::E164;
-use strowger_model::outbound::recipient::address_key;
+use strowger_model::outbound::personalisation::address_key;
 use strowger_model::outbound::task::{NewTask, OptOut, Task, TaskState, keys};
 use strowger_model::time::TimeMs;
 use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, parse_number};
 use strowger_service::error::{ApiError, Body};
-use strowger_service::named::parse_id;
+use strowger_service::name_lookup::parse_id;
 use strowger_service::outbound::{dnc_repair, do_not_call};
 use strowger_service::reader::{Reader, Unscoped, WritableCall};
 use strowger_service::view;

@@ -5,7 +5,7 @@ use axum::extract::Path;
 use strowger_api as api;
 use strowger_model::ids::HoursName;
 use strowger_service::error::ApiError;
-use strowger_service::named::{JsonResult, find_by_name};
+use strowger_service::name_lookup::{JsonResult, find_by_name};
 use strowger_service::reader::Unscoped;
 use strowger_service::view;
 

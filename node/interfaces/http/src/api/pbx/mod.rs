@@ -3,8 +3,8 @@
 pub mod blocklist;
 pub mod extension_import;
 pub mod extensions;
-pub mod forwarding;
 pub mod hours;
+pub mod number_normalisation;
 pub mod phones;
 pub mod route_test;
 pub mod sip_password;

@@ -11,7 +11,7 @@ use strowger_model::ids::TrunkName;
 use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::RouteDryRun;
 

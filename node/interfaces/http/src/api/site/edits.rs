@@ -14,7 +14,7 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::error::{ApiError, Body};
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::Principal;
@@ -212,7 +212,8 @@ pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<a
     if principal.role != Role::Admin {
         change.generated.retain(|secret| !before.extensions.contains_key(&secret.extension.as_str().into()));
         change.warnings.retain(|warning| {
-            warning.starts_with(versions::VOICEMAIL_WARNING) || warning.starts_with(super::handovers::VOICEMAIL_WARNING)
+            warning.starts_with(versions::VOICEMAIL_WARNING)
+                || warning.starts_with(super::ownership_changes::VOICEMAIL_WARNING)
         });
     }
     Ok(Json(change))

@@ -18,11 +18,11 @@ use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::Bypass;
 use strowger_service::security::principal::Principal;
-use strowger_site::edit::changes::{Settings, changes};
 use strowger_site::edit::policy::Editor;
+use strowger_site::edit::version_diff::{Settings, changes};
 
 use super::{edits, secret_history, versions};
 use crate::api::call::cdrs::parse_range;

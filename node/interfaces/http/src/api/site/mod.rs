@@ -3,8 +3,8 @@
 pub mod check;
 pub mod edits;
 pub mod files;
-mod handovers;
 pub mod history;
+mod ownership_changes;
 pub mod secret_history;
 pub mod versions;
 

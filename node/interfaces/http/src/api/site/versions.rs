@@ -9,7 +9,7 @@ use axum::extract::Query;
 use base64::Engine as _;
 use strowger_api as api;
 use strowger_api::ops::{Rollback, SiteQuery};
-use strowger_audio::speech::tts::site::SiteSynthesizer;
+use strowger_audio::speech::tts::static_prompts::SiteSynthesizer;
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::CallRow;
 use strowger_model::command::{Command, Reply, SiteApply, SiteDelta};
@@ -26,7 +26,7 @@ use strowger_platform::secrets::{Credentials, generate_password};
 use strowger_service::commit::{commit, unexpected_reply, wait_applied};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
-use strowger_service::named::JsonResult;
+use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::site::inactive_level;
@@ -111,7 +111,7 @@ pub(crate) async fn submit(
     plan.warnings.extend_from_slice(&parsed.ineffective);
     plan.add_phone_changes(context, &parsed.site);
     plan.add_voicemail_warning(context, &parsed.site);
-    plan.warnings.extend(super::handovers::check(context, &parsed.site, base, None).await?);
+    plan.warnings.extend(super::ownership_changes::check(context, &parsed.site, base, None).await?);
     let fresh = if !is_edit && matches_previous_version(context, &parsed, base) {
         Vec::new()
     } else {
@@ -513,7 +513,7 @@ pub async fn rollback(Bypass(context): Bypass, Body(request): Body<Rollback>) ->
     if context.has_level(3) {
         plan.add_voicemail_warning(&context, &parsed.site);
     }
-    plan.warnings.extend(super::handovers::check(&context, &parsed.site, base, Some(version)).await?);
+    plan.warnings.extend(super::ownership_changes::check(&context, &parsed.site, base, Some(version)).await?);
     plan.difference.lines.extend(restored.lines);
     let (mut secrets, generated) = seal_secrets(&context, &parsed);
     secrets.extend(restored.secrets);

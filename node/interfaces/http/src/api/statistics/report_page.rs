@@ -12,7 +12,7 @@ use strowger_background::reporting::format::{translator, url};
 use strowger_background::reporting::overview::{self, Request};
 use strowger_background::reporting::statements::site_language;
 use strowger_formats::document::{Cell, Document, Field, Form};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::time::TimeMs;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;

@@ -12,7 +12,7 @@ use strowger_api::ops::{ExportQuery, IntervalQuery, StatisticsQuery};
 use strowger_background::delivery::report_files::TempReport;
 use strowger_background::reporting::reports::{self, ExportContents, ExportTable};
 use strowger_model::ids::{NodeId, ReportName};
-use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::job_cursor::{ClusterJob, JobCursor};
 use strowger_model::site::{ReportFormat, ReportInterval, ReportSpec, ReportSubject};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;

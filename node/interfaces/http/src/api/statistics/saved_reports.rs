@@ -8,7 +8,7 @@ use strowger_api as api;
 use strowger_background::reporting::{overview, saved};
 use strowger_formats::document::Section;
 use strowger_model::ids::ClientName;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::access_scope::AccessScope;

@@ -8,7 +8,7 @@ use strowger_api::ops::{StatementFileQuery, StatementQuery};
 use strowger_background::reporting::reports;
 use strowger_background::reporting::statements::{self, GeneratedStatement, StatementFileFormat};
 use strowger_model::ids::ClientName;
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_model::security::access::Role;
 use strowger_platform::masking::MaskExempt;
 use strowger_service::NodeContext;

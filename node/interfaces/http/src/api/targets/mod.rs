@@ -10,7 +10,7 @@ use strowger_model::limits::DAY_MS;
 use strowger_model::targets::canary::CanaryRow;
 use strowger_model::targets::{TargetChange, TargetRow, TargetSpec};
 use strowger_service::call::cdr_search::CdrSearchFilter;
-use strowger_service::call::cdr_search::misses::Misses;
+use strowger_service::call::cdr_search::target_misses::Misses;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::set_audit_target;

@@ -10,7 +10,7 @@ use strowger_api::ops::TranscriptQuery;
 use strowger_model::command::Command;
 use strowger_model::recording::RecordingRow;
 use strowger_model::time::TimeMs;
-use strowger_model::transcript::text::{Phrase, TranscriptTokens};
+use strowger_model::transcript::phrase_match::{Phrase, TranscriptTokens};
 use strowger_model::transcript::{Speaker, TranscriptChange, TranscriptRow, Utterance};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;

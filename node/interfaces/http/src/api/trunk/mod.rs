@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::named::{JsonResult, find_by_name};
+use strowger_service::name_lookup::{JsonResult, find_by_name};
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 

@@ -7,7 +7,7 @@ use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::shift::ShiftEntry;
 use strowger_model::statistics::counters::{STATS_INTERVAL_MS, StatsCounters, Subject, permille};
 use strowger_model::time::TimeMs;
-use strowger_state::statistics::count::uncounted_time;
+use strowger_state::statistics::intervals::uncounted_time;
 
 use super::schedule::{activity, work_by_interval};
 use super::{Period, Planner};

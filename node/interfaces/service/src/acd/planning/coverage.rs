@@ -9,7 +9,7 @@ use strowger_model::ids::QueueName;
 use strowger_planning::erlang::{after_shrinkage, before_shrinkage};
 use strowger_planning::rounded;
 
-use super::demand::{Demand, Effort, INTERVAL_MS, interval_starts};
+use super::demand::{Demand, ForecastMode, INTERVAL_MS, interval_starts};
 use super::schedule::work_by_interval;
 use super::{Period, Planner};
 use crate::error::ApiError;
@@ -24,7 +24,7 @@ impl Planner<'_> {
         let (schedule, mut coverage) = (self.schedule(period), api::Coverage::default());
         for pool in self.pools().iter().filter(|pool| queue.as_ref().is_none_or(|queue| pool.contains(queue))) {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
-            let demand = self.demand(pool, period, Effort::Full);
+            let demand = self.demand(pool, period, ForecastMode::Full);
             let note =
                 demand.as_ref().map_or_else(|ApiError(error)| format!("{}; {}", error.what, error.next), parameters);
             coverage.notes.push(format!("{}: {note}", queues.join(", ")));

@@ -33,7 +33,7 @@ const ABANDONED_MIN: u64 = 30;
 const CALLS_MIN: f64 = 0.25;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effort {
+pub(super) enum ForecastMode {
     /// For the hourly refresh of every queue: no yearly season and no backtest.
     Quick,
     Full,
@@ -71,7 +71,7 @@ impl Planner<'_> {
         request: Request,
     ) -> Result<api::Forecast, ApiError> {
         let from = request.from.unwrap_or(self.local(self.now).date());
-        let (series, _) = self.history(&self.queues, interval_min, from, Effort::Full)?;
+        let (series, _) = self.history(&self.queues, interval_min, from, ForecastMode::Full)?;
         extra.extend(self.holidays(&self.queues));
         let request = Request { zone: Some(self.zone.clone()), ..request };
         forecast::forecast(&series, &extra, &request).map_err(|error| to_api_error(code::SHORT_HISTORY, error))
@@ -82,13 +82,13 @@ impl Planner<'_> {
         &self,
         pool: &BTreeSet<QueueName>,
         period: Period,
-        effort: Effort,
+        mode: ForecastMode,
     ) -> Result<Demand, ApiError> {
         let from = self.local(period.0).date();
-        let (series, recent) = self.history(pool, INTERVAL_MIN, from, effort)?;
+        let (series, recent) = self.history(pool, INTERVAL_MIN, from, mode)?;
         let mut model = Model::fit(&series, &self.holidays(pool), from)
             .map_err(|error| to_api_error(code::SHORT_HISTORY, error))?;
-        if effort == Effort::Full {
+        if mode == ForecastMode::Full {
             model.validate(&series);
         }
         if recent.answered == 0 || recent.handling_ms() == 0 {
@@ -127,12 +127,12 @@ impl Planner<'_> {
         queues: &BTreeSet<QueueName>,
         interval_min: u16,
         before: Date,
-        effort: Effort,
+        mode: ForecastMode,
     ) -> Result<(Series, StatsCounters), ApiError> {
         let before = before.min(self.local(self.now).date());
-        let days = match effort {
-            Effort::Quick => QUICK_DAYS,
-            Effort::Full => HISTORY_DAYS_MAX,
+        let days = match mode {
+            ForecastMode::Quick => QUICK_DAYS,
+            ForecastMode::Full => HISTORY_DAYS_MAX,
         };
         let [from, recent_from, to] = [days, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
         let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), StatsCounters::default());

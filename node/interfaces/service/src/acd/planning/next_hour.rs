@@ -11,7 +11,7 @@ use strowger_model::time::TimeMs;
 use strowger_supervisor::task;
 
 use super::Planner;
-use super::demand::{Effort, INTERVAL_MS};
+use super::demand::{ForecastMode, INTERVAL_MS};
 use crate::NodeContext;
 use crate::security::access_scope::AccessScope;
 
@@ -62,7 +62,7 @@ impl Planner<'_> {
     fn requirements(&self) -> Requirements {
         let period = (strowger_analytics::statistics::day_start(self.now, &self.zone), self.now.plus(DAY_MS));
         let requirements = self.queues.iter().filter_map(|queue| {
-            let demand = self.demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick).ok()?;
+            let demand = self.demand(&BTreeSet::from([queue.clone()]), period, ForecastMode::Quick).ok()?;
             let agents =
                 demand.calls.iter().filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
             Some((queue.to_string(), agents.collect()))

@@ -38,7 +38,7 @@ impl Planner<'_> {
             .filter(|row| {
                 row.entries
                     .last()
-                    .is_none_or(|last| self.scope.can_view_name_on(NameKind::Agent, row.agent.as_str(), last.end))
+                    .is_none_or(|last| self.scope.can_view_name_at_time(NameKind::Agent, row.agent.as_str(), last.end))
             })
             .collect()
     }

@@ -7,11 +7,11 @@ use strowger_model::crm::case::read_case;
 use strowger_model::ids::{CallId, CaseId};
 use strowger_model::number::DIGITS_MIN;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::statistics::counted_event::DrillDownStat;
 use strowger_state::tables::crm::{CUSTOMER, RECORD};
 
 use super::facets::{Facets, Term};
-use super::misses::Misses;
+use super::target_misses::Misses;
 use super::{CdrSearchFilter, NumberFilter};
 use crate::search::{customer_query, scope_attribute};
 use crate::security::access_scope::AccessScope;

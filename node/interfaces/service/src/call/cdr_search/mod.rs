@@ -5,7 +5,7 @@
 
 pub mod facets;
 mod index_query;
-pub mod misses;
+pub mod target_misses;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -22,7 +22,7 @@ use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, Extension, Qu
 use strowger_model::number::E164;
 use strowger_model::ports::{Row, RowsRead, Table};
 use strowger_model::site::Site;
-use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::statistics::counted_event::DrillDownStat;
 use strowger_model::statistics::statement::BillingTerms;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
@@ -61,7 +61,7 @@ pub struct CdrSearchFilter {
     /// Conditions that need further rows, and are therefore checked last.
     pub facets: Option<facets::Facets>,
     /// Only calls that counted against a target or canary.
-    pub misses: Option<misses::Misses>,
+    pub misses: Option<target_misses::Misses>,
 }
 
 /// A telephone number to find, by the rules of the tenant's country.

@@ -94,7 +94,7 @@ pub struct ProvisioningServer {
     requests: SourceLimiter,
     /// Limits requests for unknown phones.
     #[default(SourceLimiter::new(limits::UNKNOWN_PHONE_BURST, limits::UNKNOWN_PHONE_REFILL))]
-    guesses: SourceLimiter,
+    unknown_phones: SourceLimiter,
     /// When a rejection was last logged.
     last_logged: Mutex<Option<Instant>>,
 }
@@ -254,7 +254,7 @@ async fn resolve_file(context: &NodeContext, method: &Method, path: &str, source
         return Err(READ_ONLY);
     }
     let server = &context.provisioning;
-    if !server.requests.has_capacity(source) || !server.guesses.has_capacity(source) {
+    if !server.requests.has_capacity(source) || !server.unknown_phones.has_capacity(source) {
         return Err(RATE_LIMITED);
     }
     server.requests.count(source);
@@ -322,7 +322,7 @@ fn find_phone(context: &NodeContext, mac: Mac, source: IpAddr) -> Result<Request
     let state = context.state.read();
     let Some(row) = state.phones.get(&mac) else {
         drop(state);
-        context.provisioning.guesses.count(source);
+        context.provisioning.unknown_phones.count(source);
         return Err(NOT_FOUND);
     };
     let site = state.site(&row.spec.tenant).ok_or(NOT_FOUND)?;

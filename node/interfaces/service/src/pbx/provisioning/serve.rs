@@ -17,7 +17,7 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use strowger_cluster::ticker;
 use strowger_model::ids::NodeId;
-use strowger_platform::descriptors;
+use strowger_platform::fd_limit;
 use strowger_platform::operator_error::code;
 use strowger_supervisor::task;
 use tokio::net::{TcpListener, TcpStream};
@@ -31,7 +31,7 @@ use crate::{NodeContext, limits};
 /// Serves provisioning files until the node stops.
 pub async fn serve(context: Arc<NodeContext>, node_address: IpAddr) {
     let port = context.provisioning.ports().files;
-    let limiter = Arc::new(ConnectionLimiter::new(descriptors::fd_budget().provisioning));
+    let limiter = Arc::new(ConnectionLimiter::new(fd_limit::fd_budget().provisioning));
     let mut listeners: BTreeMap<IpAddr, AbortOnDropHandle<()>> = BTreeMap::new();
     let mut bind_errors: BTreeMap<IpAddr, String> = BTreeMap::new();
     while !context.stop.is_cancelled() {

@@ -131,16 +131,16 @@ impl CaseScope {
         let content = &case.content;
         let parts = (content.client.as_ref(), case.queue.as_ref());
         let id = case.id.0;
-        let sponsor_can_view = |sponsor: &AccessScope| match sponsor {
+        let admin_can_view = |admin_scope: &AccessScope| match admin_scope {
             AccessScope::Client(client) => client.owned_row(id, parts.0, parts.1.into_iter()),
-            _ => parts.1.is_some_and(|queue| sponsor.had_queue(queue, id)),
+            _ => parts.1.is_some_and(|queue| admin_scope.had_queue(queue, id)),
         };
         // A case may predate its current owner, so the time of its last change is checked too.
         let owner = content.owner.as_ref().filter(|owner| {
             let (kind, name) = owner_name(owner);
-            let is_in_period = self.scope.can_view_name_at(kind, name, id)
-                || self.scope.can_view_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
-            is_in_period && (case.closed_at.is_none() || self.scope.sponsors_see(id, sponsor_can_view))
+            let is_in_period = self.scope.can_view_name_at_id(kind, name, id)
+                || self.scope.can_view_name_at_time(kind, name, case.closed_at.unwrap_or(case.updated_at));
+            is_in_period && (case.closed_at.is_none() || self.scope.login_admins_can_view(id, admin_can_view))
         });
         self.can_view_parts(id, parts, owner) || self.is_for_current_caller(content)
     }
@@ -178,7 +178,7 @@ impl CaseScope {
     pub(super) fn can_view_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
         let owner = text("owner").and_then(CaseOwner::parse).filter(|owner| {
             let (kind, name) = owner_name(owner);
-            self.scope.can_view_name_at(kind, name, id)
+            self.scope.can_view_name_at_id(kind, name, id)
         });
         let client = text("client").map(ClientName::from);
         let queue = text("queue").map(QueueName::from);

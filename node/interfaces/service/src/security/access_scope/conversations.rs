@@ -15,7 +15,7 @@ impl AccessScope {
             Self::Agent(agent_id, _) => {
                 row.is_held_by(agent_id)
                     && (self.can_work_for(row.client.as_ref())
-                        || self.can_view_name_at(NameKind::Agent, agent_id.as_str(), row.id.0))
+                        || self.can_view_name_at_id(NameKind::Agent, agent_id.as_str(), row.id.0))
             }
             Self::Queues(queues, _) => {
                 !matches!(row.phase, ConversationPhase::Closed(..)) && queues.contains(&row.queue)

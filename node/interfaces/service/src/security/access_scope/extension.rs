@@ -23,7 +23,7 @@ pub struct ExtensionScope {
 impl ExtensionScope {
     pub(super) fn new(state: &State, number: &Extension, token: &TokenRow) -> Self {
         let ownership_history = state.ownership_history(&token.spec.tenant);
-        let since = ownership_history.succession(number, history::issue_id(state, token));
+        let since = ownership_history.first_visible_id(number, history::issue_id(state, token));
         Self { number: number.clone(), since: since.unwrap_or(0), ownership_history }
     }
 
@@ -31,7 +31,7 @@ impl ExtensionScope {
     pub fn held_at(&self, id: u64) -> bool {
         let (kind, name) = (NameKind::Extension, self.number.as_str());
         id >= self.since
-            && self.ownership_history.has_same_custody(kind, name, id)
+            && self.ownership_history.is_same_generation(kind, name, id)
             && self
                 .ownership_history
                 .period_at(kind, name, id)

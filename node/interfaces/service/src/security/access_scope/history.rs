@@ -1,7 +1,7 @@
 //! Access to the history of names whose ownership has changed.
 //!
 //! A client sees a name's rows from the periods during which it owned the name. Queue and agent scopes see those of the
-//! current entity and custody, plus any custody that they had access to at the time.
+//! current entity and ownership generation, plus any generation that they had access to at the time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,12 +38,12 @@ pub struct HistoryAccess {
     /// The id of the token, or the grant id of a session's user.
     pub(super) issued: u64,
     /// The teams of a team lead.
-    pub(super) teams: Option<super::LedTeams>,
+    pub(super) teams: Option<super::TeamLeadScope>,
     /// The client that controls an agent's login.
-    employer: Option<ClientName>,
+    login_client: Option<ClientName>,
     /// The scopes that could have used an agent's login, each from an id onwards. Older rows must be in their scope
     /// too.
-    sponsors: Vec<(u64, AccessScope)>,
+    login_admin_scopes: Vec<(u64, AccessScope)>,
 }
 
 impl HistoryAccess {
@@ -58,7 +58,7 @@ impl HistoryAccess {
 
     /// True if an ownership period's object belonged to the client that has this name now.
     fn belongs_to_client(&self, period: &OwnershipPeriod, client: &ClientName) -> bool {
-        let current = (client.as_str(), self.ownership_history.custody_of(NameKind::Client, client.as_str()));
+        let current = (client.as_str(), self.ownership_history.generation_of(NameKind::Client, client.as_str()));
         period.ownership.of_kind(NameKind::Client).any(|owner| owner == current)
     }
 }
@@ -107,16 +107,16 @@ impl AccessScope {
     }
 
     pub(super) fn agent_scope(state: &State, agent: &AgentId, token: &TokenRow) -> Self {
-        let (issued, employer) = (issue_id(state, token), token.spec.client.clone());
+        let (issued, login_client) = (issue_id(state, token), token.spec.client.clone());
         let user = state.users.get(&token.spec.name).filter(|_| token.is_session);
         let inviter = user.and_then(|user| user.inviter.as_ref());
         let inviter =
             inviter.map(|inviter| (inviter.first_id, Self::queue_scope(state, &inviter.queues, inviter.first_id)));
-        let client = employer.as_ref().map(|name| (issued, Self::for_client(state, name)));
+        let client = login_client.as_ref().map(|name| (issued, Self::for_client(state, name)));
         let history = HistoryAccess {
             issued,
-            employer,
-            sponsors: inviter.into_iter().chain(client).collect(),
+            login_client,
+            login_admin_scopes: inviter.into_iter().chain(client).collect(),
             ..HistoryAccess::new(state)
         };
         Self::Agent(agent.clone(), Arc::new(history))
@@ -140,11 +140,11 @@ impl AccessScope {
             return true;
         };
         let is_same_entity = period.entity_id == history.ownership_history.entity_id_of(kind, name);
-        let is_custodian = period.custody == history.ownership_history.custody_of(kind, name);
+        let is_current_generation = period.generation == history.ownership_history.generation_of(kind, name);
         let had_access = || {
             let mut accessible_periods =
                 self.periods(kind, name).iter().filter(|period| period.outlasts(history.issued));
-            accessible_periods.any(|accessible| accessible.custody == period.custody)
+            accessible_periods.any(|accessible| accessible.generation == period.generation)
         };
         // A campaign with a call list returns only to its own queue and client, and resumes the list.
         (is_same_entity || kind == NameKind::Campaign)
@@ -152,27 +152,27 @@ impl AccessScope {
                 (Self::Client(client_scope), NameKind::Queue | NameKind::Agent | NameKind::Campaign) => {
                     !period.ownership.is_shared && history.belongs_to_client(period, &client_scope.name)
                 }
-                (Self::Agent(..), NameKind::Agent) => match &history.employer {
+                (Self::Agent(..), NameKind::Agent) => match &history.login_client {
                     Some(client) if period.ownership.has_kind(NameKind::Client) => {
                         history.belongs_to_client(period, client)
                     }
-                    Some(_) | None => is_custodian || had_access(),
+                    Some(_) | None => is_current_generation || had_access(),
                 },
-                (Self::Queues(..), NameKind::Queue) => is_custodian || had_access(),
+                (Self::Queues(..), NameKind::Queue) => is_current_generation || had_access(),
                 (_, NameKind::Campaign) => true,
-                _ => is_custodian,
+                _ => is_current_generation,
             }
     }
 
     /// True unless the row with this id belongs to a hidden ownership period of the name. Whether the name itself is in
     /// scope is a separate question.
-    pub fn can_view_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
+    pub fn can_view_name_at_id(&self, kind: NameKind, name: &str, id: u64) -> bool {
         let period = self.history().and_then(|history| history.ownership_history.period_at(kind, name, id));
         period.is_none_or(|period| self.can_view_period(kind, name, period))
     }
 
-    /// Like `can_view_name_at`, for a row that has only a timestamp.
-    pub fn can_view_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
+    /// Like `can_view_name_at_id`, for a row that has only a timestamp.
+    pub fn can_view_name_at_time(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
         self.history().is_none_or(|history| {
             self.periods(kind, name).iter().all(|period| {
                 self.can_view_period(kind, name, period) || !period.date_range(&history.reversals).contains(&at)
@@ -193,7 +193,7 @@ impl AccessScope {
 
     /// True if a queue is in scope for the row with this id.
     pub fn had_queue(&self, queue: &QueueName, id: u64) -> bool {
-        self.has_queue(queue) && self.can_view_name_at(NameKind::Queue, queue.as_str(), id)
+        self.has_queue(queue) && self.can_view_name_at_id(NameKind::Queue, queue.as_str(), id)
     }
 
     /// True if an agent's extension was theirs alone for the row with this id.
@@ -212,9 +212,9 @@ impl AccessScope {
         let Self::Agent(agent_id, _) = self else {
             return false;
         };
-        self.can_view_name_at(NameKind::Agent, agent_id.as_str(), id)
+        self.can_view_name_at_id(NameKind::Agent, agent_id.as_str(), id)
             && self.can_work_for(client)
-            && self.sponsors_see(id, is_in_scope)
+            && self.login_admins_can_view(id, is_in_scope)
     }
 
     /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
@@ -230,7 +230,7 @@ impl AccessScope {
 
     /// An agent's due leads, without those last changed in a hidden ownership period.
     pub fn due_leads(&self, rows: &dyn RowsRead, site: &Site, agent: &AgentId, now: TimeMs) -> Vec<Record> {
-        let is_visible = |lead: &Record| self.can_view_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
+        let is_visible = |lead: &Record| self.can_view_name_at_time(NameKind::Agent, agent.as_str(), lead.updated_at);
         let first = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
         if first.iter().all(is_visible) {
             return first;
@@ -240,19 +240,19 @@ impl AccessScope {
     }
 
     /// The client that the login belongs to, in any role.
-    pub fn employer(&self) -> Option<&ClientName> {
-        self.client().or_else(|| self.history()?.employer.as_ref())
+    pub fn login_client(&self) -> Option<&ClientName> {
+        self.client().or_else(|| self.history()?.login_client.as_ref())
     }
 
     /// False if the scope is an agent login of another client.
     pub(super) fn can_work_for(&self, client: Option<&ClientName>) -> bool {
-        let employer = self.history().and_then(|history| history.employer.as_ref());
-        employer.zip(client).is_none_or(|(employer, client)| employer == client)
+        let login_client = self.history().and_then(|history| history.login_client.as_ref());
+        login_client.zip(client).is_none_or(|(login_client, client)| login_client == client)
     }
 
-    pub(super) fn sponsors_see(&self, id: u64, is_in_scope: impl Fn(&Self) -> bool) -> bool {
-        let mut sponsors = self.history().into_iter().flat_map(|history| &history.sponsors);
-        sponsors.all(|(since, scope)| id >= *since || is_in_scope(scope))
+    pub(super) fn login_admins_can_view(&self, id: u64, is_in_scope: impl Fn(&Self) -> bool) -> bool {
+        let mut scopes = self.history().into_iter().flat_map(|history| &history.login_admin_scopes);
+        scopes.all(|(since, scope)| id >= *since || is_in_scope(scope))
     }
 }
 

@@ -13,7 +13,7 @@ mod queue_history;
 mod reviews;
 mod row_filter;
 mod teams;
-mod withheld;
+mod withheld_caller_id;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,14 +45,14 @@ pub use self::cases::{CaseScope, current_customer};
 pub use self::conversations::customers_in_inbox;
 pub use self::extension::ExtensionScope;
 pub use self::history::{HistoryAccess, event_id};
-pub use self::teams::LedTeams;
-pub use self::withheld::{ANONYMOUS, WithheldNumbers};
+pub use self::teams::TeamLeadScope;
+pub use self::withheld_caller_id::{ANONYMOUS, WithheldNumbers};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum AccessScope {
     #[default]
     Everything,
-    /// These queues, with their agents, calls, CDRs and statistics. A team lead has [`LedTeams`] instead.
+    /// These queues, with their agents, calls, CDRs and statistics. A team lead has [`TeamLeadScope`] instead.
     Queues(BTreeSet<QueueName>, Arc<HistoryAccess>),
     /// One client: its queues, calls, CDRs, recordings and statistics. Anything shared with another client is hidden,
     /// such as a call transferred to it or an agent who serves both.
@@ -387,12 +387,12 @@ impl AccessScope {
 
     pub fn can_view_list(&self, site: &Site, list: &LeadList) -> bool {
         self.can_view_campaign(site, &list.campaign)
-            && self.can_view_name_at(NameKind::Campaign, list.campaign.as_str(), list.id.0)
+            && self.can_view_name_at_id(NameKind::Campaign, list.campaign.as_str(), list.id.0)
     }
 
     pub fn can_view_task(&self, site: &Site, task: &Task) -> bool {
         self.can_view_campaign(site, &task.campaign)
-            && self.can_view_name_at(NameKind::Campaign, task.campaign.as_str(), task.id.0)
+            && self.can_view_name_at_id(NameKind::Campaign, task.campaign.as_str(), task.id.0)
     }
 
     pub fn can_view_abandoned(&self, row: &AbandonedCallerRow) -> bool {
@@ -561,7 +561,7 @@ impl EventScopeFilter {
     /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
     /// every client.
     pub fn without_foreign_author(&self, state: &State, mut event: EventRow) -> EventRow {
-        let Some(client) = self.scope.employer() else {
+        let Some(client) = self.scope.login_client() else {
             return event;
         };
         let is_foreign = |author: &Value| {
@@ -625,7 +625,7 @@ impl EventScopeFilter {
     fn is_in_ownership_period(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
         let text = |name: &str| event.text(name);
-        let can_view = |kind, name: Option<&str>| name.is_none_or(|name| scope.can_view_name_at(kind, name, id));
+        let can_view = |kind, name: Option<&str>| name.is_none_or(|name| scope.can_view_name_at_id(kind, name, id));
         let is_agent_event = event.kind.starts_with("agent.");
         let agent = match scope {
             _ if event.kind.starts_with("command.") => return id >= self.author_since,
@@ -633,12 +633,13 @@ impl EventScopeFilter {
             _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_agent_event => text("agent"),
             _ => is_agent_event.then_some(event.entity.as_str()),
         };
-        let sponsor_can_view =
-            |sponsor: &AccessScope| text("queue").map_or(is_agent_event, |queue| sponsor.had_queue(&queue.into(), id));
+        let admin_can_view = |admin_scope: &AccessScope| {
+            text("queue").map_or(is_agent_event, |queue| admin_scope.had_queue(&queue.into(), id))
+        };
         can_view(NameKind::Agent, agent)
             && can_view(NameKind::Queue, text("queue"))
             && can_view(NameKind::Client, text("client"))
-            && scope.sponsors_see(id, sponsor_can_view)
+            && scope.login_admins_can_view(id, admin_can_view)
     }
 
     /// True if the event is not hidden. `id` is its [`event_id`].

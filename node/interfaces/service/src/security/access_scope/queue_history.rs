@@ -21,7 +21,7 @@ impl AccessScope {
     /// True if a conversation is in the `served` queues, and within the limits of the agent's login.
     pub fn reads_in_queues(&self, served: &Self, row: &ConversationRow) -> bool {
         served.can_view_attributed(row.id.0, row.attribution())
-            && self.employer().is_none_or(|client| row.client.as_ref() == Some(client))
-            && self.sponsors_see(row.id.0, |scope| scope.can_view_conversation(row))
+            && self.login_client().is_none_or(|client| row.client.as_ref() == Some(client))
+            && self.login_admins_can_view(row.id.0, |scope| scope.can_view_conversation(row))
     }
 }

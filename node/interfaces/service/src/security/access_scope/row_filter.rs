@@ -52,9 +52,9 @@ impl AccessScope {
                 filter.members = self.member_ranges(|name| ids(NameKind::Agent, name));
                 let served = self.teams().into_iter().flat_map(|teams| &teams.served);
                 for name in queues.iter().chain(served).map(QueueName::as_str) {
-                    filter
-                        .queues
-                        .add(name, ids(NameKind::Queue, name), |id| self.can_view_name_at(NameKind::Queue, name, id));
+                    filter.queues.add(name, ids(NameKind::Queue, name), |id| {
+                        self.can_view_name_at_id(NameKind::Queue, name, id)
+                    });
                 }
             }
             Self::Client(client_scope) => {
@@ -76,16 +76,16 @@ impl AccessScope {
         }
         for campaign in site.records.campaigns.keys().filter(|name| self.can_view_campaign(site, name)) {
             let (kind, name) = (NameKind::Campaign, campaign.as_str());
-            filter.campaigns.add(name, ids(kind, name), |id| self.can_view_name_at(kind, name, id));
+            filter.campaigns.add(name, ids(kind, name), |id| self.can_view_name_at_id(kind, name, id));
         }
         for agent in site.agents.keys().filter(|id| self.can_view(state, ScopedResource::Agent(id.as_str()))) {
             let (kind, name) = (NameKind::Agent, agent.as_str());
-            filter.agents.add(name, times(kind, name), |at| self.can_view_name_on(kind, name, TimeMs(at)));
+            filter.agents.add(name, times(kind, name), |at| self.can_view_name_at_time(kind, name, TimeMs(at)));
         }
         for owner in self.case_scope(state).owners {
             let ((kind, name), key) = (owner_name(&owner), owner.to_string());
-            filter.owners.add(&key, ids(kind, name), |id| self.can_view_name_at(kind, name, id));
-            filter.dated_owners.add(&key, times(kind, name), |at| self.can_view_name_on(kind, name, TimeMs(at)));
+            filter.owners.add(&key, ids(kind, name), |id| self.can_view_name_at_id(kind, name, id));
+            filter.dated_owners.add(&key, times(kind, name), |at| self.can_view_name_at_time(kind, name, TimeMs(at)));
         }
         Some(filter)
     }

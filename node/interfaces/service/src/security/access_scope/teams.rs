@@ -12,7 +12,7 @@ use strowger_state::State;
 use super::{AccessScope, HistoryAccess};
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct LedTeams {
+pub struct TeamLeadScope {
     pub names: BTreeSet<TeamName>,
     pub agents: BTreeSet<AgentId>,
     /// The queues that the members serve. They select scorecards, stations and FAQ, and only their statistics are in scope.
@@ -22,7 +22,7 @@ pub struct LedTeams {
 impl AccessScope {
     /// The scope of teams that were granted at id `issued`, without names that were reused since.
     pub(super) fn team_scope(state: &State, granted: &BTreeSet<TeamName>, issued: u64) -> Self {
-        let mut teams = LedTeams::default();
+        let mut teams = TeamLeadScope::default();
         if let Some(row) = state.first_site() {
             teams.names.clone_from(granted);
             teams.names.retain(|team| row.ownership_history.is_same_entity(NameKind::Team, team.as_str(), issued));
@@ -39,7 +39,7 @@ impl AccessScope {
     }
 
     /// `Some` for a team lead.
-    pub fn teams(&self) -> Option<&LedTeams> {
+    pub fn teams(&self) -> Option<&TeamLeadScope> {
         match self {
             Self::Queues(_, history) => history.teams.as_ref(),
             Self::Everything | Self::Client(_) | Self::Agent(..) | Self::Extension(_) => None,
@@ -62,6 +62,6 @@ impl AccessScope {
 
     /// True if the row with this id names a member, rather than a previous agent with the same id.
     pub(super) fn leads_at(&self, agent: &AgentId, id: u64) -> bool {
-        self.leads(agent.as_str()) && self.can_view_name_at(NameKind::Agent, agent.as_str(), id)
+        self.leads(agent.as_str()) && self.can_view_name_at_id(NameKind::Agent, agent.as_str(), id)
     }
 }

@@ -7,7 +7,7 @@ use strowger_model::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_model::ids::{AgentId, Extension};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
-use strowger_state::call::ends::CallEndpoint;
+use strowger_state::call::endpoints::CallEndpoint;
 
 use crate::limits;
 use crate::view::desktop::is_outbound;

@@ -22,7 +22,7 @@ use strowger_planning::erlang::Load;
 use strowger_state::State;
 use strowger_state::acd::queue_order::LiveWaitReason;
 
-use super::census::{Census, CensusAgent, committed_state};
+use super::live_snapshot::{AgentSnapshot, LiveSnapshot, committed_state};
 use super::{agent_activity, agent_name, oldest_entry, thresholds};
 use crate::limits;
 use crate::security::access_scope::{AccessScope, ScopedResource};
@@ -62,13 +62,13 @@ struct AgentSummary {
 pub fn dashboard(
     state: &State,
     viewer: &DashboardViewer<'_>,
-    census: &Census,
+    snapshot: &LiveSnapshot,
     alarms: Vec<api::Alarm>,
 ) -> api::Dashboard {
     let visible_queues = rolling::queues(state);
     let visible_queues = visible_queues.filter(|(_, name)| viewer.scope.monitors_queue(name.as_str()));
     let visible_queues: Vec<TenantQueue> = visible_queues.collect();
-    let agents = agents(state, viewer, census, &visible_queues);
+    let agents = agents(state, viewer, snapshot, &visible_queues);
     let queues = visible_queues.iter().map(|key| {
         let wait_ms = thresholds::longest_wait_ms(state, key, viewer.now);
         let queue = queue(state, viewer, key, &agents, wait_ms);
@@ -79,8 +79,8 @@ pub fn dashboard(
     let queues: Vec<api::DashboardQueue> = queues.into_iter().map(|(_, queue)| queue).collect();
     let is_visible =
         |call: &&CallRow| !call.is_training() && (viewer.scope.is_unrestricted() || viewer.scope.has_call(state, call));
-    let suspects = census.stuck.iter().filter_map(|id| state.calls.get(id));
-    let stuck = suspects.filter(is_visible).filter_map(|call| stuck(state, viewer.now, &census.quality, call));
+    let suspects = snapshot.stuck.iter().filter_map(|id| state.calls.get(id));
+    let stuck = suspects.filter(is_visible).filter_map(|call| stuck(state, viewer.now, &snapshot.quality, call));
     let abandoned = state.abandoned_callers.values();
     let abandoned = abandoned.filter(|row| is_listed(viewer, row));
     let site = state.first_site();
@@ -120,16 +120,21 @@ pub fn show_queue(
     dashboard.at = viewer.now.into();
 }
 
-fn agents(state: &State, viewer: &DashboardViewer<'_>, census: &Census, queues: &[TenantQueue]) -> AgentSummary {
+fn agents(
+    state: &State,
+    viewer: &DashboardViewer<'_>,
+    snapshot: &LiveSnapshot,
+    queues: &[TenantQueue],
+) -> AgentSummary {
     let mut summary = AgentSummary::default();
     let teams = viewer.scope.teams();
-    let is_led = |agent: &CensusAgent| teams.is_some_and(|teams| teams.agents.contains(&agent.key.1));
-    let counted = census.agents.iter();
-    let mut serves: Vec<bool> = counted.map(|agent| viewer.scope.is_unrestricted() || is_led(agent)).collect();
+    let is_team_member = |agent: &AgentSnapshot| teams.is_some_and(|teams| teams.agents.contains(&agent.key.1));
+    let counted = snapshot.agents.iter();
+    let mut serves: Vec<bool> = counted.map(|agent| viewer.scope.is_unrestricted() || is_team_member(agent)).collect();
     for key in queues {
         let mut staff = Staff::default();
-        for &index in census.members.get(key).into_iter().flatten() {
-            let agent = &census.agents[index];
+        for &index in snapshot.members.get(key).into_iter().flatten() {
+            let agent = &snapshot.agents[index];
             serves[index] = true;
             staff.signed_in += u64::from(agent.signed_in);
             match agent.state {
@@ -139,11 +144,11 @@ fn agents(state: &State, viewer: &DashboardViewer<'_>, census: &Census, queues: 
             }
         }
         summary.staff.insert(key.clone(), staff);
-        summary.talk_starts.extend(census.talk_starts.get(key).map(|starts| (key.clone(), starts.clone())));
+        summary.talk_starts.extend(snapshot.talk_starts.get(key).map(|starts| (key.clone(), starts.clone())));
     }
-    let serving = census.agents.iter().zip(serves);
-    let mut agents: Vec<&CensusAgent> = serving.filter_map(|(agent, serves)| serves.then_some(agent)).collect();
-    let is_visible = |agent: &&CensusAgent| viewer.scope.can_view(state, ScopedResource::Agent(agent.key.1.as_str()));
+    let serving = snapshot.agents.iter().zip(serves);
+    let mut agents: Vec<&AgentSnapshot> = serving.filter_map(|(agent, serves)| serves.then_some(agent)).collect();
+    let is_visible = |agent: &&AgentSnapshot| viewer.scope.can_view(state, ScopedResource::Agent(agent.key.1.as_str()));
     summary.serving = count_by_state(&agents);
     if viewer.scope.is_client_scope() || teams.is_some() {
         agents.retain(is_visible);
@@ -156,7 +161,7 @@ fn agents(state: &State, viewer: &DashboardViewer<'_>, census: &Census, queues: 
     summary
 }
 
-fn count_by_state(agents: &[&CensusAgent]) -> BTreeMap<String, u64> {
+fn count_by_state(agents: &[&AgentSnapshot]) -> BTreeMap<String, u64> {
     let counts = AgentState::ALL.map(|state| {
         let agents = agents.iter().filter(|agent| agent.state == state);
         (state.as_str().to_owned(), count(agents.count()))

@@ -2,8 +2,8 @@
 
 pub(crate) mod agent_activity;
 pub(crate) mod agent_names;
-pub mod census;
 pub mod dashboard;
+pub mod live_snapshot;
 pub mod outages;
 pub(crate) mod thresholds;
 

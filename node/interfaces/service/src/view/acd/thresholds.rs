@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn thresholds_trip_at_their_boundary_and_rates_need_a_sample() {
+    fn thresholds_trip_at_their_boundary_and_rates_need_enough_calls() {
         let set = QueueThresholds { waiting: 3, wait_ms: 60_000, sl_percent: 70, abandon_percent: 10 };
         for (limit, [waiting, wait_ms, offered, level, rate], expected) in [
             (set, [2, 59_999, 10, 700, 99], ""),

@@ -18,7 +18,7 @@ use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow, ObservedLe
 use strowger_model::ids::LegId;
 use strowger_model::pbx::transfer::Transfer;
 use strowger_model::srtp::MediaKind;
-use strowger_model::statistics::counted::{CountedEvent, DrillDownStat};
+use strowger_model::statistics::counted_event::{CountedEvent, DrillDownStat};
 use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 use strowger_state::State;

@@ -3,7 +3,7 @@
 //! Names come from [`CallSummariser`], because customer names are in rows that the state does not hold.
 
 use strowger_api as api;
-use strowger_model::acd::outage::OutageEncounter;
+use strowger_model::acd::outage::OutageMatch;
 use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{
@@ -11,7 +11,7 @@ use strowger_model::call::{
 };
 use strowger_model::ids::{AgentId, SkillName};
 use strowger_model::ivr::flow::IvrSession;
-use strowger_model::statistics::counted::CountedEvent;
+use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::StatsEvent;
 use strowger_model::time::TimeMs;
 
@@ -113,8 +113,8 @@ fn bot_notes(menus: &[IvrSession]) -> String {
     notes.concat()
 }
 
-fn outage_note(encounter: Option<&OutageEncounter>) -> String {
-    encounter.map_or_else(String::new, |encounter| format!(" An outage notice was played ({}).", encounter.id))
+fn outage_note(outage: Option<&OutageMatch>) -> String {
+    outage.map_or_else(String::new, |outage| format!(" An outage notice was played ({}).", outage.id))
 }
 
 /// Describes failed forwards with their numbers, so that a typo is easy to spot.

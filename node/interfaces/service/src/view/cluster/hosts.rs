@@ -71,7 +71,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
             "{holder} is not serving {address}, and no other node can take over: {}",
             strowger_api::reword(&reason.to_string())
         );
-        return Some(Finding::new(code::ADDRESS_UNHELD, address, what, reason.remedy()));
+        return Some(Finding::new(code::ADDRESS_WITHOUT_HOLDER, address, what, reason.remedy()));
     }
     if row.holder.is_some() {
         return None;
@@ -90,7 +90,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
         "start the nodes that are down, or correct service_addresses in the site file",
         AddressBarReason::remedy,
     );
-    Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
+    Some(Finding::new(code::ADDRESS_WITHOUT_HOLDER, address, what, next))
 }
 
 /// Why a running node is not serving; empty if it is.

@@ -10,7 +10,7 @@ use strowger_cluster::{ClusterStats, Liveness, Member, Role};
 use strowger_model::cluster::address::AddressRow;
 use strowger_model::ids::NodeId;
 use strowger_model::ports::NodeNumber;
-use strowger_platform::peer::PeerStatus;
+use strowger_platform::peer_rpc::PeerStatus;
 use strowger_state::State;
 
 use crate::view::count;

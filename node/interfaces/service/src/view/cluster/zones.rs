@@ -21,21 +21,21 @@ use crate::view::count;
 use crate::view::operations::alarms::Finding;
 
 /// The timeout for scanning the recordings; below the CLI's request timeout.
-const CENSUS_TIMEOUT: Duration = Duration::from_secs(8);
+const RECORDING_SCAN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The attachment files that each responding node lacks.
 type MissingFiles = BTreeMap<NodeId, BTreeSet<AttachmentId>>;
 
 /// The number of unarchived recordings, by their holders and by whether they are voicemail.
 #[derive(Debug, Default)]
-pub struct ReplicaCensus(BTreeMap<(BTreeSet<NodeId>, bool), u64>);
+pub struct ReplicaCounts(BTreeMap<(BTreeSet<NodeId>, bool), u64>);
 
-impl ReplicaCensus {
+impl ReplicaCounts {
     /// Reads all recordings; `None` after a timeout. Blocks.
     pub fn take(rows: &dyn RowsRead, now: TimeMs) -> Option<Self> {
-        let (mut census, started) = (Self::default(), Instant::now());
+        let (mut counts, started) = (Self::default(), Instant::now());
         for (_, row) in scan_all(rows, Table::Recording, Vec::new(), None) {
-            if started.elapsed() > CENSUS_TIMEOUT {
+            if started.elapsed() > RECORDING_SCAN_TIMEOUT {
                 return None;
             }
             // A new recording's replicas are confirmed one at a time, so recent ones are skipped.
@@ -43,10 +43,10 @@ impl ReplicaCensus {
                 && row.archived().is_none()
                 && row.ended_at.is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
             {
-                *census.0.entry((row.replicas, row.is_message)).or_default() += 1;
+                *counts.0.entry((row.replicas, row.is_message)).or_default() += 1;
             }
         }
-        Some(census)
+        Some(counts)
     }
 
     fn confined_to(&self, state: &State, zone: &str, voicemail: bool) -> u64 {
@@ -62,7 +62,7 @@ impl ReplicaCensus {
 pub fn zones(
     state: &State,
     members: &[Member],
-    census: Option<&ReplicaCensus>,
+    counts: Option<&ReplicaCounts>,
     missing: &MissingFiles,
 ) -> Vec<api::Zone> {
     let names: BTreeSet<&str> = state.nodes.values().filter_map(NodeRow::zone).collect();
@@ -90,8 +90,8 @@ pub fn zones(
             voters_left: count(surviving_voters),
             loses_quorum: surviving_voters * 2 <= voters().count(),
             addresses_at_risk: stranded.map(|row| row.address.to_string()).collect(),
-            recordings_at_risk: census.map(|census| census.confined_to(state, name, false)),
-            voicemails_at_risk: census.map(|census| census.confined_to(state, name, true)),
+            recordings_at_risk: counts.map(|counts| counts.confined_to(state, name, false)),
+            voicemails_at_risk: counts.map(|counts| counts.confined_to(state, name, true)),
             attachments_at_risk: confined_files(missing, &inside, &outside),
         }
     };

@@ -92,7 +92,7 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         to: envelope.to.clone(),
         cc: envelope.cc.clone(),
         third_party: envelope.is_third_party,
-        forwarded: envelope.is_side,
+        forwarded: envelope.is_side_thread,
         forward: parent.filter(|_| envelope.is_forward),
         quoted: parent.filter(|_| envelope.is_quoting),
         signature: non_empty(&envelope.signature),

@@ -26,8 +26,9 @@ pub(super) fn add_to_desk(
 ) -> Option<Lead> {
     let spec = site.campaign(&call.campaign)?;
     let client = site.client_of_campaign(spec);
-    let is_employer = scope.employer().is_none_or(|employer| client.is_none_or(|client| client == employer));
-    if !is_employer || call.agent.as_str() != desk.agent && !serves_client(desk, site, client) {
+    let matches_client =
+        scope.login_client().is_none_or(|login_client| client.is_none_or(|client| client == login_client));
+    if !matches_client || call.agent.as_str() != desk.agent && !serves_client(desk, site, client) {
         return None;
     }
     let mut task = read_task(rows, &site.tenant, call.id)?;

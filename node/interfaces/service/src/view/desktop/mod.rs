@@ -206,12 +206,13 @@ fn redact_previous_ownership(state: &State, agent: &AgentRow, desk: &mut api::De
         desk.last_caller = None;
     }
     let unanswered = agent.desktop.unanswered.as_ref();
-    if unanswered.is_some_and(|call| !scope.can_view_name_at(NameKind::Agent, name, call.call.0)) {
+    if unanswered.is_some_and(|call| !scope.can_view_name_at_id(NameKind::Agent, name, call.call.0)) {
         desk.unanswered = None;
     }
     let mut messages = agent.desktop.messages.iter();
-    desk.messages
-        .retain(|_| messages.next().is_some_and(|message| scope.can_view_name_on(NameKind::Agent, name, message.at)));
+    desk.messages.retain(|_| {
+        messages.next().is_some_and(|message| scope.can_view_name_at_time(NameKind::Agent, name, message.at))
+    });
 }
 
 /// The desk without the details of its current call.

@@ -23,7 +23,7 @@ use strowger_state::State;
 use super::backups;
 use crate::limits;
 use crate::view::acd::agent_names::AgentLabels;
-use crate::view::acd::census::agents_with_specs;
+use crate::view::acd::live_snapshot::agents_with_specs;
 use crate::view::acd::oldest_entry;
 use crate::view::call::summary::format_duration;
 use crate::view::cluster::hosts;
@@ -213,18 +213,18 @@ fn node_findings(state: &State) -> Vec<Finding> {
 
 fn node_down_finding(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let id = node.id;
-    // An unheld address for which this node is eligible was lost with it.
-    let unheld = state.addresses.values();
-    let unheld = unheld.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
-    let unheld: Vec<String> = unheld.map(|row| row.address.to_string()).collect();
+    // An address without a holder, for which this node is eligible, was lost with it.
+    let without_holder = state.addresses.values();
+    let without_holder = without_holder.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
+    let without_holder: Vec<String> = without_holder.map(|row| row.address.to_string()).collect();
     let is_served = |address: &IpAddr| state.is_address_reachable(*address);
     let mut what = format!("{id} is down");
     if spare == 0 {
         // First, because a small screen truncates long lines.
         what.push_str("; one more node failure will lose quorum");
     }
-    if !unheld.is_empty() {
-        what.push_str(&format!("; no other node can take over {}", unheld.join(", ")));
+    if !without_holder.is_empty() {
+        what.push_str(&format!("; no other node can take over {}", without_holder.join(", ")));
     } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
         what.push_str("; other nodes hold all service addresses");
     }
@@ -523,7 +523,7 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
         (
             code::NO_QUORUM
             | code::NODE_DOWN
-            | code::ADDRESS_UNHELD
+            | code::ADDRESS_WITHOUT_HOLDER
             | code::DISK_FULL
             | code::DISK_FAILED
             | code::NO_AUDIO

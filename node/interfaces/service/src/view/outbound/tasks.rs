@@ -7,7 +7,7 @@ use strowger_model::ids::{AgentId, CampaignName, TaskId, TenantId};
 use strowger_model::limits::TASKS_SCANNED_PER_CONTACT;
 use strowger_model::outbound::campaign::ListScan;
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
-use strowger_model::outbound::recipient::is_address_key;
+use strowger_model::outbound::personalisation::is_address_key;
 use strowger_model::outbound::task::{Attempt, CallTask, OptOut, Task, TaskState, keys, read_task};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::{CampaignSpec, OutcomeRule, Site};

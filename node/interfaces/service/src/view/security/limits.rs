@@ -10,7 +10,7 @@ use strowger_model::security::spending::{Limit, LimitHit, Payer, PeriodSpend, Sp
 use strowger_model::site::{LimitSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::code;
-use strowger_site::limit::{barring_reason, format_amount};
+use strowger_site::call_limits::{barring_reason, format_amount};
 use strowger_state::State;
 
 use crate::view::count;
@@ -31,7 +31,7 @@ fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
 enum LimitSelection {
     All,
     /// Limits that are explicitly configured or in use.
-    Notable,
+    ConfiguredOrInUse,
 }
 
 /// A payer's numeric limits.
@@ -91,8 +91,9 @@ fn payer_limits(
 pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     let sites = state.sites.values().map(|row| &row.site);
     let all = sites.flat_map(|site| {
-        payers(site)
-            .flat_map(move |(payer, spec)| payer_limits(state, site, (&payer, spec), (LimitSelection::Notable, now)))
+        payers(site).flat_map(move |(payer, spec)| {
+            payer_limits(state, site, (&payer, spec), (LimitSelection::ConfiguredOrInUse, now))
+        })
     });
     all.collect()
 }

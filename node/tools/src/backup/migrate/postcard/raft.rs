@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use strowger_cluster::copy::CopyPosition;
+use strowger_cluster::online_copy::CopyPosition;
 
 use super::decode;
 

@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use strowger_model::cluster::host::DiskStatus;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::ids::AttachmentId;
+use strowger_platform::atomic_file;
 use strowger_platform::disk::DiskSpace;
-use strowger_platform::durable;
 
 use crate::recording::limits;
 use crate::recording::store::FileStore;
@@ -28,7 +28,7 @@ impl AttachmentStore {
                 File::open(parent.join("."))?.sync_all()?;
             }
         }
-        durable::write_with(&path, |file| {
+        atomic_file::write_with(&path, |file| {
             for (index, chunk) in content.chunks(limits::ATTACHMENT_SYNC_BYTES).enumerate() {
                 if index > 0 {
                     file.sync_data()?;

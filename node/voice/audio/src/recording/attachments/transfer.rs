@@ -10,7 +10,7 @@ use strowger_model::encoding;
 use strowger_model::ids::{AttachmentId, NodeId};
 use strowger_model::ports::NodeNumber;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::peer::ATTACHMENTS;
+use strowger_platform::peer_rpc::ATTACHMENTS;
 use strowger_platform::runtime::at_low_priority;
 use strowger_state::SharedState;
 use strowger_supervisor::blocking;

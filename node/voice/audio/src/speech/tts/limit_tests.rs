@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Instant;
 
 use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
-use strowger_model::ivr::text::{SpokenPart, SpokenText};
-use strowger_model::ivr::value::ValueKind;
+use strowger_model::ivr::spoken_value::ValueKind;
+use strowger_model::ivr::tts_template::{SpokenPart, SpokenText};
 use strowger_model::site::Site;
 use strowger_platform::blobs::{BlobSource, BlobStore};
 use strowger_state::State;
@@ -14,8 +14,8 @@ use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::caller::TtsRenderer;
-use super::site::{SiteSynthesizer, Synthesizer};
+use super::render::TtsRenderer;
+use super::static_prompts::{SiteSynthesizer, Synthesizer};
 use super::*;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts};
 

@@ -1,16 +1,16 @@
 //! Text-to-speech through a local command: espeak-ng, unless the node file names another.
 //!
 //! A site's static texts are synthesised when it is applied ([`site`]). Values known only during a call are synthesised
-//! on demand ([`TtsEngine`]) and spliced between the static parts ([`caller`]).
+//! on demand ([`TtsEngine`]) and spliced between the static parts ([`render`]).
 //!
 //! Invariants: text is passed on stdin, and on the command line only if the node file requests it; synthesis time,
 //! output size and the number of concurrent processes are bounded.
 
-pub mod caller;
 pub mod check;
 mod command;
 mod postprocess;
-pub mod site;
+pub mod render;
+pub mod static_prompts;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +18,10 @@ use std::time::Duration;
 use strowger_cluster::{Cluster, Liveness};
 use strowger_media::{Clip, ClipError};
 use strowger_model::ids::{BlobId, SpeechId};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_platform::config::DEFAULT_TTS_COMMAND;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
+use strowger_platform::peer_rpc::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
 use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 

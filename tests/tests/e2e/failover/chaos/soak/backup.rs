@@ -11,7 +11,7 @@ use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
-use super::stored::Stored;
+use super::stored_data::Stored;
 use super::workload::Audit;
 use crate::backup::continuous::{Offsite, assert_success, wait_archived};
 use crate::backup::snapshot::path_str;

@@ -9,7 +9,7 @@ use strowger_tests::phone::{CallView, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::MINUTE;
-use super::stored::Stored;
+use super::stored_data::Stored;
 use super::workload::{Audit, Nodes, Workload};
 
 const RING_TIME: Duration = Duration::from_millis(500);

@@ -11,7 +11,7 @@ use strowger_tests::netns_cluster::{NetnsCluster, nth_phone_ip, service};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
-use super::stored::{Stored, digest};
+use super::stored_data::{Stored, digest};
 use super::workload::{Audit, Nodes, Workload};
 use crate::conversation::email::field;
 use crate::fax::server::gateway::{Gateway, Media};

@@ -8,7 +8,7 @@ use strowger_tests::netns_cluster::{nth_phone_ip, service};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::stored::Stored;
+use super::stored_data::Stored;
 use super::workload::{Audit, Nodes, Workload};
 use crate::failover::chaos::load::QueueCaller;
 

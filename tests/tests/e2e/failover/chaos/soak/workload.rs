@@ -10,7 +10,7 @@ use strowger_tests::netns_cluster::NetnsCluster;
 use strowger_tests::poll::{DEADLINE, poll_until};
 
 use super::SURVIVOR;
-use super::stored::Stored;
+use super::stored_data::Stored;
 
 /// The shortest time between two contacts of a workload.
 const INTERVAL: Duration = Duration::from_secs(2);

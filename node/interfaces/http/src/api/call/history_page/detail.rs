@@ -3,7 +3,7 @@
 use strowger_api::{Cdr, Timestamp};
 use strowger_background::reporting::format::{NONE, translator};
 use strowger_formats::document::{Cell, Document, Section, Table};
-use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::announcement::Language;
 use strowger_service::reader::Reader;
 
 use super::{column_headers, format_local, label, row};

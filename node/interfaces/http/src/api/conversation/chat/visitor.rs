@@ -1,6 +1,6 @@
 //! Visitor operations. A visitor sees only their own conversations, without internal notes or agent ids.
 
-mod picture;
+mod image_upload;
 
 use strowger_dialplan::phone;
 use strowger_model::acd::web_callback::WebCallback;

@@ -86,7 +86,7 @@ pub async fn add(
     if !reader.has_level(2) {
         return Err(ApiError::upgrade_pending("users need feature level 2"));
     }
-    let warning = reader.check_succession(&new.access)?;
+    let warning = reader.check_extension_reuse(&new.access)?;
     let name = new.access.name.clone();
     set_audit_target(&format!("{name} ({})", new.access.role_name()));
     reader.commit(&Command::UserAdd(Box::new(new))).await?;
@@ -109,7 +109,7 @@ pub async fn set(
     // Dropping the queue instead could leave an empty, unrestricted scope.
     if inherits_queues
         && !new.access.queues.is_empty()
-        && let Some(queue) = reader.lapsed_queue(&user)
+        && let Some(queue) = reader.stale_queue(&user)
     {
         let what = format!("queue {queue} was removed or replaced after it was granted");
         return Err(ApiError::new(code::REFUSED, what, "set the user's queues too"));

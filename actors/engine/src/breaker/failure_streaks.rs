@@ -1,0 +1,93 @@
+//! Detects an outage that looks like callee results, such as an announcement followed by 480 on every call.
+//!
+//! A real call list yields mixed results, so only a long run of one status, in dial order, opens the breaker.
+
+use strowger_model::breaker::dial::{Refund, Refunds};
+use strowger_model::breaker::{CallProvider, CalleeResult};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+use strowger_state::breaker::BreakerKey;
+
+use crate::Engine;
+
+/// Pseudo-status for a ring timeout, whichever side ends the call.
+pub(super) const NO_ANSWER: u16 = 0;
+
+impl Engine {
+    /// An answer clears the trunk's failures from all earlier-dialled legs.
+    pub(super) fn record_trunk_answer(&mut self, key: &BreakerKey, dialled: (LegId, TimeMs)) -> Option<()> {
+        self.accept_leg(key, dialled);
+        let (results, leg) = (&mut self.state.breakers.get_mut(key)?.results, dialled.0);
+        if !is_answered_since(results, leg) {
+            results.retain(|result| result.leg > leg);
+            // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a run.
+            results.insert(0, CalleeResult { leg, status: None, charged: None });
+        }
+        Some(())
+    }
+
+    /// Returns a refund if the result belongs to a run that opens the breaker, or keeps it open.
+    pub(super) fn evaluate_callee_result(
+        &mut self,
+        key: &BreakerKey,
+        id: CallId,
+        dialled: (LegId, TimeMs),
+        (status, reason): (u16, &str),
+    ) -> Option<Refund> {
+        let (call, now, status) = (self.state.calls.get(&id)?, self.state.meta.now, Some(status));
+        let dial = call.auto_dialling()?;
+        let (refunds, probe) = (dial.refunds, dial.probe.clone().map(CallProvider::Trunk));
+        let result = CalleeResult { leg: dialled.0, status, charged: call.task.as_ref().map(|task| (task.id, id)) };
+        if self.breaker_mut(key).run_status() != status {
+            self.accept_leg(key, dialled);
+            // A second pass over a list may contain only unreachable numbers.
+            if refunds.known_status == status {
+                return None;
+            }
+            let run = self.extend_run(key, result)?;
+            let charged = run.into_iter().filter_map(|result| result.charged);
+            let earlier = charged.filter(|(_, call)| *call != id);
+            self.state.batch.tasks.refunds.extend(earlier.map(|(task, call)| (key.clone(), task, call)));
+        }
+        let reason = format!("{reason} on every call");
+        let open = self.open_breaker(key, &reason);
+        open.run_status = status;
+        // Only a failed probe increases the backoff, not the calls that were in flight when the breaker opened.
+        if probe.as_ref() == Some(&key.1) {
+            open.back_off(now);
+        }
+        let refunds = Refunds { known_status: status, ..refunds };
+        refunds.refund_after_ringing(format!("{}: {reason}", key.1))
+    }
+
+    /// Records a result. If its run is long enough, clears the history and returns the run.
+    fn extend_run(&mut self, key: &BreakerKey, result: CalleeResult) -> Option<Vec<CalleeResult>> {
+        let (leg, status) = (result.leg, result.status);
+        let results = &mut self.breaker_mut(key).results;
+        if is_answered_since(results, leg) {
+            return None;
+        }
+        if results.len() >= limits::BREAKER_RESULTS {
+            results.remove(0);
+        }
+        // Results arrive out of order, but a run is defined in dial order.
+        results.insert(results.partition_point(|result| result.leg < leg), result);
+        let length = if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
+        let results = &self.state.breakers.get(key)?.results;
+        let run = results
+            .chunk_by(|result, next| result.status == next.status)
+            .find(|run| run.len() >= length && run.iter().any(|result| result.leg == leg))?;
+        // Invalid numbers fail first, while the calls dialled between them are still ringing.
+        let live: Vec<LegId> = self.automatic_legs(key).collect();
+        run.chunk_by(|result, next| !live.iter().any(|leg| (result.leg..next.leg).contains(leg)))
+            .find(|part| part.len() >= length)?;
+        let run = run.to_vec();
+        self.breaker_mut(key).results.clear();
+        Some(run)
+    }
+}
+
+fn is_answered_since(results: &[CalleeResult], leg: LegId) -> bool {
+    results.first().is_some_and(|first| first.status.is_none() && first.leg >= leg)
+}

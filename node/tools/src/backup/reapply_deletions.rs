@@ -1,0 +1,156 @@
+//! Conversations, cases, recordings and voicemail that a user deleted after the restored state. This is how data without
+//! an identifiable subject is erased, so a restore deletes them again.
+//!
+//! They are read from the later audit log. A missing row is no evidence: a mistaken retention period also deletes rows.
+
+use std::collections::BTreeMap;
+
+use strowger_model::command::{Command, CrmChange, RecordingChange, VoicemailChange};
+use strowger_model::conversation::{ConversationAction, ConversationChange, ConversationRow};
+use strowger_model::crm::Case;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CaseId, InteractionId, RecordingId, mint};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::AuditRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_platform::operator_error::{OperatorError, code, printable};
+
+use crate::backup::later_state::CarryOver;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    Conversation(InteractionId),
+    Case(CaseId),
+    Recording(RecordingId),
+    Voicemail(RecordingId),
+}
+
+/// The audit entries of the later deletions.
+#[derive(Default)]
+pub(crate) struct Deletions(BTreeMap<Target, AuditRow>);
+
+impl Deletions {
+    /// Records an audit entry if it is a successful deletion after the log entry `since`.
+    pub(crate) fn visit_audit(&mut self, since: u64, key: &[u8], value: &[u8]) -> Option<()> {
+        if u64::from_be_bytes(*key.first_chunk()?) <= mint(since, u16::MAX) {
+            return None;
+        }
+        let row = decode_row::<AuditRow>(value).filter(|row| row.refused.is_none())?;
+        let target = match row.operation.as_str() {
+            "interaction delete" => Target::Conversation(row.target.parse().ok()?),
+            "case delete" => Target::Case(row.target.parse().ok()?),
+            "recording remove" => Target::Recording(row.target.parse().ok()?),
+            "mailbox delete" => Target::Voicemail(row.target.parse().ok()?),
+            _ => return None,
+        };
+        self.0.insert(target, row);
+        Some(())
+    }
+
+    /// Excludes mistaken deletions, by target ID or `all`.
+    pub(crate) fn skip(&mut self, ids: &[String]) -> Result<(), OperatorError> {
+        let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.target == id);
+        if let Some(id) = ids.iter().find(|id| !is_known(id)) {
+            let what = format!("no deletion of {} is known after the restored state", printable(id));
+            let next = "restore a state from before the deletion; --check lists the later ones";
+            return Err(OperatorError::new(code::USAGE, what, next));
+        }
+        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.target));
+        Ok(())
+    }
+
+    pub(crate) fn descriptions(&self) -> impl Iterator<Item = String> {
+        self.0.values().map(describe)
+    }
+
+    /// Adds the commands that delete a restored row, if it was deleted later.
+    pub(crate) fn reapply(&self, table: Table, value: &[u8], carry_over: &mut CarryOver) -> Option<()> {
+        self.0.first_key_value()?;
+        let (entry, command) = match table {
+            Table::Conversation | Table::ClosedConversation => {
+                let row: ConversationRow = decode_row(value)?;
+                let entry = self.0.get(&Target::Conversation(row.id))?;
+                let change =
+                    Box::new(ConversationChange::Act { id: row.id, agent: None, action: ConversationAction::Delete });
+                let tenant = row.tenant;
+                (entry, Command::Conversation { tenant, change })
+            }
+            Table::Case => {
+                let row: Case = decode_row(value)?;
+                let entry = self.0.get(&Target::Case(row.id))?;
+                (entry, Command::crm(row.tenant, CrmChange::DeleteCase { case: row.id }))
+            }
+            Table::Recording => {
+                let row: RecordingRow = decode_row(value)?;
+                let entry = self.0.get(&Target::Recording(row.id))?;
+                let command = |change| Command::Recording { tenant: row.tenant.clone(), recording: row.id, change };
+                // The deletion proves that the legal hold was released.
+                if row.is_held {
+                    carry_over.commands.push(command(RecordingChange::Hold(false)));
+                }
+                (entry, command(RecordingChange::Remove))
+            }
+            Table::Voicemail => {
+                let row: VoicemailRow = decode_row(value)?;
+                let entry = self.0.get(&Target::Voicemail(row.id))?;
+                if row.awaits_silence_check || row.ended_at.is_none() || row.removal.is_some() {
+                    carry_over.report.push(format!(
+                        "cannot reapply {}, because the voicemail is in no mailbox at the restored time: repeat it manually",
+                        describe(entry)
+                    ));
+                    return None;
+                }
+                let command =
+                    Command::Voicemail { tenant: row.tenant, message: row.id, change: VoicemailChange::Remove };
+                (entry, command)
+            }
+            _ => return None,
+        };
+        carry_over.commands.push(command);
+        carry_over.report.push(format!("reapplying {}", describe(entry)));
+        Some(())
+    }
+}
+
+fn describe(row: &AuditRow) -> String {
+    format!("deletion of {} at {} by {}", row.target, row.at, printable(&row.by))
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_model::encoding::encode_row;
+    use strowger_model::time::TimeMs;
+
+    use super::*;
+
+    #[test]
+    fn only_later_successful_deletions_count() {
+        let mut deletions = Deletions::default();
+        for (index, operation, target, refused) in [
+            (5, "interaction delete", "int_1", None),
+            (6, "interaction delete", "int_2", None),
+            (7, "case delete", "case_3", None),
+            (8, "recording remove", "rec_4", Some("held")),
+            (9, "recording remove", "rec_5", None),
+            (10, "mailbox delete", "rec_6", None),
+            (11, "mailbox unkeep", "rec_7", None),
+        ] {
+            let row = AuditRow {
+                at: TimeMs(0),
+                by: "admin".to_owned(),
+                token: None,
+                operation: operation.to_owned(),
+                target: target.to_owned(),
+                refused: refused.map(str::to_owned),
+                reason: None,
+            };
+            deletions.visit_audit(5, &mint(index, 0).to_be_bytes(), &encode_row(&row));
+        }
+        assert!(deletions.skip(&["int_1".to_owned()]).is_err());
+        assert!(deletions.skip(&["case_3".to_owned()]).is_ok());
+        let remaining = Vec::from_iter(deletions.0.values().map(|row| row.target.as_str()));
+        assert_eq!(remaining, ["int_2", "rec_5", "rec_6"]);
+        assert!(deletions.skip(&["all".to_owned()]).is_ok() && deletions.0.is_empty());
+    }
+}
