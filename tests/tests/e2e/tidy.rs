@@ -119,7 +119,9 @@ fn replicated_code_avoids_clocks_randomness_and_hash_order() {
             continue;
         }
         for (number, line) in text.lines().enumerate().filter(|(_, line)| !is_comment(line)) {
-            if let Some(banned) = BANNED_IN_CORE.iter().find(|banned| line.contains(**banned)) {
+            // `Operand::` is not `rand::`.
+            let starts_word = |(at, _): (usize, &str)| !line[..at].ends_with(char::is_alphabetic);
+            if let Some(banned) = BANNED_IN_CORE.iter().find(|banned| line.match_indices(**banned).any(starts_word)) {
                 violations.push(format!("{path}:{}: {banned}", number + 1));
             }
         }
@@ -425,4 +427,47 @@ fn doc_tables_reference_existing_code() {
         }
     }
     assert!(violations.is_empty(), "{violations:#?}");
+}
+
+/// The `(fixed name, Rust name)` of each item that a `serde` or `schema` attribute renames.
+fn pinned_names(source: &str) -> impl Iterator<Item = (&str, &str)> {
+    let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let pins = ["#[serde(rename = \"", "#[schema(as = "].into_iter().flat_map(|pin| source.split(pin).skip(1));
+    pins.filter_map(|rest| {
+        let fixed = rest.split(['"', ',', ')']).next()?;
+        let mut item = rest.split_once(")]")?.1.trim_start();
+        while item.starts_with(['#', '/']) {
+            item = item.split_once(if item.starts_with('#') { "]\n" } else { "\n" })?.1.trim_start();
+        }
+        let mut tokens = item.split(|c: char| !c.is_alphanumeric() && c != '_');
+        let name = tokens.find(|token| !["", "pub", "crate", "super", "struct", "enum"].contains(token))?;
+        let folded = |name: &str| name.replace(['_', '-'], "").to_lowercase();
+        (folded(fixed) != folded(name)).then_some((fixed, name))
+    })
+}
+
+#[test]
+fn identifiers_page_lists_every_pinned_name() {
+    const HEADER: &str = "| Fixed name | Rust name |\n|---|---|\n";
+    let sources = read_files(&[".rs"]);
+    let product = sources.iter().filter(|(path, _)| !path.contains("tests") && !path.contains("/migrate/"));
+    let mut names: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
+    for (fixed, name) in product.flat_map(|(_, source)| pinned_names(source)) {
+        names.entry((fixed.to_lowercase(), fixed)).or_default().insert(format!("`{name}`"));
+    }
+    assert!(names.contains_key(&("hindrance".to_owned(), "hindrance")), "the scan finds serde pins");
+    let rows =
+        names.into_iter().map(|((_, fixed), names)| format!("| `{fixed}` | {} |\n", Vec::from_iter(names).join(", ")));
+
+    let path = repository().join("docs/internals/identifiers.md");
+    let page = std::fs::read_to_string(&path).expect("readable page");
+    let (introduction, _) = page.split_once(HEADER).expect("the page ends with the table");
+    let expected = format!("{introduction}{HEADER}{}", String::from_iter(rows));
+    if std::env::var_os("STROWGER_RECORD").is_some() {
+        return std::fs::write(path, expected).expect("the repository is writable");
+    }
+    assert!(
+        page == expected,
+        "identifiers.md is out of date: STROWGER_RECORD=1 make test SUITE=e2e ONLY=identifiers_page"
+    );
 }
