@@ -1,4 +1,5 @@
-//! Embeds the version and, in a development build, the fingerprint of the open feature level.
+//! Embeds the version. A development build also embeds a fingerprint of the sources that define the open (unreleased)
+//! feature level.
 
 #[path = "../packaging/build/version.rs"]
 mod version;
@@ -6,8 +7,8 @@ mod version;
 use std::path::Path;
 use std::{fs, io};
 
-/// The inputs that define a feature level: the sources of `apply`, and the encoding listings of the records outside it.
-/// Hashing sources also catches a behaviour change that no golden log exercises.
+/// The files that define a feature level: the state machine's sources, and the frozen encoding listings of the records
+/// outside it. Hashing the sources also catches behaviour changes that no golden log exercises.
 const LEVEL_SOURCES: [&str; 7] = [
     "../actors/engine/src",
     "../actors/model/src",
@@ -24,7 +25,7 @@ const FNV_PRIME: u32 = 0x0100_0193;
 
 fn main() -> io::Result<()> {
     let mut version = version::with_commit();
-    // A test checks that exactly the pre-release versions have an open level.
+    // Only pre-release versions have an open feature level; a test enforces this.
     if env!("CARGO_PKG_VERSION").contains('-') {
         let mut hash = FNV_OFFSET;
         for directory in LEVEL_SOURCES {
@@ -38,7 +39,7 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// Ignores comments, indentation and line endings.
+/// Hashes the `.rs` and `.txt` files under `path`, ignoring comment lines, indentation and line endings.
 fn hash_sources(path: &Path, hash: &mut u32) -> io::Result<()> {
     if path.is_dir() {
         let entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));

@@ -102,7 +102,8 @@ impl Entity for Agent {
     }
 }
 
-/// Requests a campaign call whenever the agent is ready and one is due. `apply` picks it, and rechecks everything.
+/// Requests a campaign call whenever the agent is ready and a task is due. The state machine selects the task and
+/// rechecks every condition.
 async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Arc<Notify>) {
     context.until_dnc_checked().await;
     let (effects, mut applied) = (&context.effects, context.effects.applied());
@@ -156,7 +157,8 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             Ok(Reply::Refused(_)) => DIAL_RETRY,
             Ok(_) | Err(_) => continue,
         };
-        // This node may have lagged: an agent who has just become busy is not penalised.
+        // The rejection may be due to this node's stale view of an agent who has just become busy, so end the backoff
+        // once the agent is no longer ready.
         let busy = async {
             while is_ready(&context.state.read()) {
                 changed.notified().await;

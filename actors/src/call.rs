@@ -46,14 +46,15 @@ pub enum CallMessage {
     /// The row may have changed, or the periodic timer has fired.
     Reconcile,
     Leg(LegId, LegEvent),
-    /// The call was admitted on this node after all, with this caller leg.
+    /// The call was admitted on this node after its actor had already started. Carries the caller's leg.
     Admitted(LegId),
     /// The result of a proposal, with the ownership generation in which it was made. Results from an earlier generation
     /// are dropped.
     Proposed(u32, Result<Reply, (CommandError, Box<Command>)>),
     /// The proposal backoff has elapsed.
     Retry,
-    /// The wait for the other leg of a bridge to end, so that one commit covers both, has elapsed.
+    /// The timer has elapsed that delays committing one bridge leg's end, so that the other leg's end can share the
+    /// commit.
     LingerElapsed,
     Announce,
     /// The ports of a leg that is to be resumed may be free now.
@@ -113,8 +114,8 @@ pub struct CallState {
     started: Instant,
     /// When this node saw the first answer, or the AMD result. The abandon message is timed from it.
     callee_ready_at: Option<Instant>,
-    /// The epoch under which this node owns the call. If the epoch of the row differs, observations
-    /// made under this one are no longer ours to report.
+    /// The epoch under which this node owns the call. If the row has a different epoch, this node must no longer report
+    /// the observations that it made under this one.
     epoch: Option<u32>,
     /// The service address of the call when this node last owned it, and that address's epoch.
     anchor: Option<(IpAddr, u32)>,
@@ -240,11 +241,11 @@ impl CallState {
                 match audio {
                     Audio::Prompt(_) => self.observed.greeted = true,
                     Audio::Say(_, Announcement::Waiting(_)) => self.observed.announcement = None,
-                    // A request made during playback plays it again.
+                    // If the advert was requested again during playback, it is played again.
                     Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
                     Audio::RecordingNotice(_) => leg_state.played_recording_notice = true,
-                    // Confirming this right after the last PIN attempt would end the call before the caller is told
-                    // why.
+                    // Do not report these prompts as finished: right after the last PIN attempt, that would end the
+                    // call before the caller hears the rejection.
                     Audio::Say(_, announcement)
                         if announcement.is_pin_prompt() || announcement == Announcement::ConfirmCall => {}
                     // The leg's audio stays set until the call ends, so that it is not played again.
@@ -540,8 +541,8 @@ impl CallState {
         is_owner
     }
 
-    /// Whether the call ended on another node: its address moved there, and this node saw neither the move nor the end
-    /// in time. The local legs are dropped without signalling.
+    /// Whether the call failed over and ended on another node: its service address has moved, and the row was gone
+    /// before this node noticed. The local legs are then dropped without signalling.
     fn was_failed_over(&self) -> bool {
         let state = self.context.state.read();
         self.anchor.is_some_and(|(address, epoch)| {
@@ -550,7 +551,8 @@ impl CallState {
         })
     }
 
-    /// Re-proposes the observations that hold under any owner (leg ends and DTMF). All others are stale and dropped.
+    /// Re-proposes the observations that stay valid after a change of owner (leg ends and DTMF). All others are stale
+    /// and dropped.
     fn hand_over_observations(&mut self, epoch: u32) {
         let mut observations = self.outbox.drain_for_handover();
         if observations.is_empty() {
@@ -695,7 +697,7 @@ impl CallState {
             Effect::Record(recorded_legs) => self.set_recorded_legs(recorded_legs),
             Effect::Drop(leg) => {
                 self.observed.legs.remove(&leg);
-                // The row may say so before the reply to our own proposal arrives.
+                // The row may show the leg's end as committed before the reply to our own proposal arrives.
                 legs.end_committed(leg);
                 legs.discard(leg);
             }

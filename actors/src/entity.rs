@@ -49,7 +49,8 @@ pub(crate) struct Job {
 }
 
 impl Job {
-    /// Unlike the task's own status, this is already true when the actor is woken.
+    /// Whether the job has finished. Unlike the tokio task's own status, this is already true by the time the actor is
+    /// woken.
     pub fn is_finished(&self) -> bool {
         Arc::strong_count(&self.running) == 1
     }

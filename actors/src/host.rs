@@ -22,9 +22,9 @@ use crate::queue::{Queue, QueueActor};
 use crate::registry::{Exit, Registry};
 use crate::trunk::{Trunk, TrunkActor};
 
-/// After a failover, calls get the CPU first.
+/// Delays a rebalance, so that calls get the CPU first after a failover.
 const REBALANCE_DELAY: Duration = Duration::from_millis(100);
-/// Actors that a rebalance wakes before it yields. Calls share their run queue.
+/// The number of actors that a rebalance wakes before it yields, since they share a run queue with the call actors.
 const REBALANCE_BATCH: usize = 128;
 /// A node repeats a hint to the same actor at most this often.
 const HINT_INTERVAL: Duration = Duration::from_secs(2);
@@ -51,7 +51,7 @@ impl ActorHost {
         let (histories, wakes) = (Arc::clone(&history), context.wakes.clone());
         let entities = Registry::start(move |id: ActorId, exit| {
             if exit == Exit::Stopped {
-                // It may have been placed here again meanwhile.
+                // Send a wake-up, since the actor may have been placed on this node again while it was stopping.
                 return wakes.send(id.into_wake());
             }
             tracing::error!(kind = id.kind(), id = id.name(), "actor crashed");

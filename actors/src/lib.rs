@@ -1,10 +1,10 @@
 //! Supervised actors for calls, agents, queues, trunks and connectors.
 //!
-//! An actor reads committed rows, computes a pure plan, performs its effects through a port, and proposes
-//! what it observes. It makes no routing decision and holds nothing that must survive it.
+//! An actor reads committed rows, computes a plan without side effects, performs the planned effects through a port (a
+//! trait), and proposes what it observes. It makes no routing decisions and holds no state that must outlive it.
 //!
-//! [`placement`] assigns each actor to one node. There, [`call_registry`] runs the call actors and [`host`] the
-//! others, both woken through [`wake`]. No call waits for an agent, queue or trunk actor.
+//! [`placement`] assigns each actor to one node. On that node, [`call_registry`] runs the call actors and [`host`] runs
+//! the others; both are woken through [`wake`]. No call waits for an agent, queue or trunk actor.
 
 pub mod agent;
 pub mod arrival_limiter;

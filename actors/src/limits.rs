@@ -9,17 +9,18 @@ pub const CALLS_MAX: usize = 20_000;
 /// Emergency calls that a node accepts beyond [`CALLS_MAX`].
 pub const EMERGENCY_CALL_RESERVE: usize = 100;
 
-/// Longer than any election, so that a proposal survives a leader failure.
+/// The timeout for a proposal. It is longer than any election, so that a proposal survives a leader failure.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a new INVITE may wait for its commit, so that the caller gets either ringback or 503 within a second.
 pub const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(900);
 
-/// No node rejects an INVITE with an uncertain commit sooner than this. It is below [`ARRIVAL_TIMEOUT`], because a
-/// proposal gives up when there is no time for another attempt.
+/// The minimum time before a node rejects an INVITE whose commit outcome is unknown. It is below [`ARRIVAL_TIMEOUT`],
+/// because a proposal gives up early when there is no time left for another attempt.
 pub const EARLIEST_REJECTION_MS: u64 = 800;
 
-/// How long an admission confirmation is delayed, since an answer in that time saves its commit.
+/// How long an admission confirmation is delayed. If the call is answered in that time, the confirmation needs no
+/// commit of its own.
 pub const ADMISSION_CONFIRM_DELAY: Duration = Duration::from_millis(50);
 
 /// How long a new owner waits for that confirmation from a previous owner, which may be alive.
@@ -28,8 +29,9 @@ pub const ADMISSION_CONFIRM_WAIT: Duration = Duration::from_secs(2);
 /// How long a rejection is retransmitted until its ACK (RFC 3261, timer H).
 pub const REJECTION_ACK_TIMEOUT: Duration = Duration::from_secs(32);
 
-/// The delay before a proposer learns of a quarantine, so that no retry loop floods the log. If only the leader has
-/// panicked, a new call exists on the other nodes, so its caller must not be rejected sooner than after a timeout.
+/// The delay before a proposer is told that its command is quarantined, so that retry loops cannot flood the log. It
+/// equals [`ARRIVAL_TIMEOUT`] because, if only the leader panicked, the new call exists on the other nodes, and its
+/// caller must not be rejected sooner than on a timeout.
 pub const QUARANTINE_DELAY: Duration = ARRIVAL_TIMEOUT;
 
 /// The initial limit on a node's new calls that are waiting for their commit.
@@ -58,11 +60,12 @@ pub const ARRIVALS_CHALLENGED_HEADROOM: f64 = 0.25;
 /// Commits up to this latency raise the limit.
 pub const COMMIT_FAST: Duration = Duration::from_millis(300);
 
-/// Each commit this slow behind many others lowers the limit by [`ARRIVALS_STEP`]. A call is re-proposed after half of
-/// [`ARRIVAL_TIMEOUT`], which adds load to a busy cluster.
+/// Each commit with at least this latency lowers the limit by [`ARRIVALS_STEP`], if many requests were in flight. The
+/// threshold is half of [`ARRIVAL_TIMEOUT`], after which a call is re-proposed and adds load to a busy cluster.
 pub const COMMIT_SLOW: Duration = Duration::from_millis(450);
 
-/// A commit this slow behind many others cuts the limit immediately, since callers would soon hit [`ARRIVAL_TIMEOUT`].
+/// A commit with at least this latency cuts the limit immediately if many requests were in flight, since callers would
+/// soon hit [`ARRIVAL_TIMEOUT`].
 pub const COMMIT_LATE: Duration = Duration::from_millis(750);
 
 /// The commit latency that a cut aims for.
@@ -93,10 +96,10 @@ pub const OUTBOX_MAX: usize = 256;
 /// Maximum uncommitted DTMF inputs per call; more than any user enters deliberately.
 pub const PENDING_DTMF_MAX: usize = 16;
 
-/// Ends a number dialled in a call or menu, and separates a feature code from earlier digits.
+/// The pause that ends a number dialled in a call or menu, and that separates a feature code from earlier digits.
 pub const INTER_DIGIT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Longer for secure digits, since people read them from a card in groups.
+/// The inter-digit timeout for secure digits. It is longer because people read them from a card in groups.
 pub const SECURE_INTER_DIGIT_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The pause that separates secure digits from DTMF that may reach the other party. The parties stay unbridged until

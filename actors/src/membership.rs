@@ -102,7 +102,7 @@ impl ClusterJobs {
         };
         match row {
             Some((true, _, stored)) if stored == witness => return,
-            // With its old lease it would come up, only to be declared down again.
+            // Give up the old lease first; otherwise this node would come up only to be declared down again.
             Some((false, declared, _)) => self.cluster.relinquish_lease(declared),
             Some(_) | None => {}
         }
@@ -160,8 +160,8 @@ impl ClusterJobs {
         let Some(dead) = self.cluster.expired_incarnation(node) else {
             return;
         };
-        // The expiry of an older incarnation does not cover this one. That of a later one does: it may have started and
-        // crashed before it was announced.
+        // Ignore the expiry of an older incarnation. The expiry of a later one does prove that this one has ended: the
+        // later one may have started and crashed before it was announced.
         if dead != 0 && dead < incarnation {
             return;
         }
@@ -212,8 +212,8 @@ impl ClusterJobs {
                     _ = moved.changed() => true,
                     () = tokio::time::sleep_until(until) => false,
                 };
-                // Tick after an address move: its new holder may learn late of an entry proposed by another node, but
-                // promptly of a tick and everything before it.
+                // Propose a tick after a service address has moved. Its new holder may be slow to learn of an entry
+                // that another node proposed, but learns promptly of a tick and every entry before it.
                 if !(may_have_moved && self.cluster.is_leader()) {
                     continue;
                 }
@@ -232,9 +232,9 @@ impl ClusterJobs {
         due.map_or(TICK_POLL_INTERVAL, |due| Duration::from_millis(due.since(now)).min(TICK_POLL_INTERVAL))
     }
 
-    /// Whether there has been a panic that no comparison covers. It may have happened on this node alone, so any node
-    /// starts a comparison. The current one, of this `age`, gets time to finish; otherwise a stream of panics would
-    /// prevent any verdict.
+    /// Whether a panic has occurred since the last hash comparison started. It may have happened on this node alone, so
+    /// any node may start a new comparison. The running comparison, which is `age` old, first gets time to finish;
+    /// otherwise a stream of panics would keep restarting it.
     fn has_unverified_panic(&self, age: Duration) -> bool {
         let state = self.state.read();
         let row = &state.compare;

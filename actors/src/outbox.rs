@@ -26,7 +26,8 @@ pub struct Outbox {
 
 impl Outbox {
     pub fn push(&mut self, mut observation: Observation) {
-        // Without quorum, a bot's data would fill the outbox and crowd out its result.
+        // Merge consecutive bot reports. Otherwise, while there is no quorum, a bot's data would fill the outbox and
+        // crowd out its result.
         // Observations in flight cannot be merged into: their proposal is already built.
         let waiting = self.pending.iter_mut().skip(self.in_flight).next_back();
         if let Observation::Bot {
@@ -117,8 +118,8 @@ impl Outbox {
         observations_command(call, epoch, &self.pending)
     }
 
-    /// Completes the in-flight proposal, removing its observations if it was merged. Returns the legs whose end is now
-    /// committed.
+    /// Completes the in-flight proposal. If `merged` is set, the state machine has applied its observations, so they
+    /// are removed. Returns the legs whose end is now committed.
     pub fn finish_proposal(&mut self, merged: bool) -> Vec<LegId> {
         let sent = std::mem::take(&mut self.in_flight);
         let sent = if merged { sent } else { 0 };
@@ -126,8 +127,8 @@ impl Outbox {
         merged.filter_map(|observation| observation.ended_leg()).collect()
     }
 
-    /// Empties the outbox and abandons the in-flight proposal. Returns the observations that hold under any owner and
-    /// may be proposed again.
+    /// Empties the outbox and abandons the in-flight proposal. Returns the observations that stay valid after a change
+    /// of owner and are safe to propose again.
     pub fn drain_for_handover(&mut self) -> Vec<TimedObservation> {
         let in_flight = std::mem::take(&mut self.in_flight);
         let remaining = self.pending.drain(..).enumerate();

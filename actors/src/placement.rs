@@ -59,7 +59,8 @@ impl ActorId {
 
     /// The node that runs the actor; `None` if it should not exist, or no node holds a service address.
     pub fn node(&self, state: &State) -> Option<NodeId> {
-        // Carriers and NATs only accept requests from the address of the registration.
+        // A trunk or agent runs on the node that holds the service address of its registration, because carriers and
+        // NATs only accept requests from that address.
         let (address, name) = match self {
             Self::Call(call) => return state.calls.get(call).map(|row| row.owner),
             Self::Trunk(key) => {

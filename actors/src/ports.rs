@@ -32,11 +32,11 @@ pub enum LegEvent {
         early_media: bool,
     },
     /// Outbound leg: the far end answered and is waiting for our ACK. Inbound leg: our 200 is ready to be sent. In both
-    /// cases the far end waits for this event's commit.
+    /// cases we send nothing until this event is committed.
     Answered(LegAnswer),
     /// Outbound leg: the far end has sent no response at all within its trunk's timeout.
     NoResponse {
-        /// The address that failed, if its host has others that this call has not tried.
+        /// The address that did not respond. Set only if the host has other addresses that this call has not tried.
         failed_address: Option<SocketAddr>,
     },
     /// The dialog did not survive a failover, and the phone is redialled. `Answered` or `Ended` follows.
@@ -64,7 +64,7 @@ pub enum LegEvent {
         held: bool,
         /// The negotiated codec; `None` if unchanged.
         codec: Option<Codec>,
-        /// The dialog, as another node would resume it.
+        /// The serialised dialog state, from which another node can resume the leg.
         checkpoint: Vec<u8>,
     },
     /// We changed the session, or must report its current state again. The old checkpoint is stale.
@@ -95,8 +95,8 @@ pub enum LegEvent {
     Dtmf(DtmfDigit),
     /// The far end's recording has been replicated, or replication timed out.
     AudioSaved(AudioSaveResult),
-    /// The media type from the immediately following answer or session change onwards. It is committed together with
-    /// that event.
+    /// The leg's new media type. It takes effect with the answer or session change that immediately follows, and is
+    /// committed together with that event.
     Media(MediaKind),
 }
 
@@ -177,8 +177,8 @@ pub type ReconnectFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// This node's legs: signalling and media by leg ID. Every method returns immediately; results arrive as [`LegEvent`]s.
 /// A method does nothing if its leg is gone.
 pub trait Legs: Send + Sync + 'static {
-    /// Called before these calls get actors. Failed-over calls may be reconnected first, so that their audio does not
-    /// wait for the rest. The actors still resume and bridge their legs. `None` if there is nothing to wait for.
+    /// Called before the actors of these calls are started, so that the audio of failed-over calls can be reconnected
+    /// first. The actors must still resume and bridge their legs. Returns `None` if there is nothing to wait for.
     fn reconnect_calls(&self, calls: &[CallId]) -> Option<ReconnectFuture> {
         let _ = calls;
         None
@@ -213,22 +213,22 @@ pub trait Legs: Send + Sync + 'static {
     fn notify_transfer(&self, leg: LegId, report: TransferReport);
 
     /// Ends a leg with a final response, CANCEL or BYE, depending on its state. [`LegEvent::Ended`] follows within 2 s.
-    /// An agent whose answer crosses this may first get an announcement that the caller has left;
-    /// [`LegEvent::Answered`] may then arrive, and the end follows within 7 s.
+    /// If an agent answers at the same moment, the agent may first get an announcement that the caller has left;
+    /// [`LegEvent::Answered`] may then arrive, and the leg ends within 7 s.
     fn end(&self, leg: LegId, cause: Cause);
 
     /// The end reported by [`LegEvent::Ended`] is committed, so answer the far end's BYE with 200 now. Had this node
     /// failed earlier, the far end would have retransmitted its BYE to the next owner.
     fn end_committed(&self, leg: LegId);
 
-    /// The clock from which admission takes `CallArrived::received_at`.
+    /// The current time on the clock that call admission uses for `CallArrived::received_at`.
     fn wall_clock(&self) -> TimeMs;
 
     /// False while this node has no lease, and so must not signal for its calls.
     fn can_signal(&self) -> bool;
 
     /// Whether anything has been received from a leg's far end: audio, DTMF, or an RTCP receiver report. For a caller
-    /// who is not a guest, it is the ACK of our answer. The actor is woken when that happens.
+    /// who is not a guest, the test is whether our answer has been ACKed. The actor is woken when this becomes true.
     fn has_remote_activity(&self, _leg: LegId) -> bool {
         true
     }

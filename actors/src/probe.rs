@@ -23,7 +23,7 @@ use crate::entity::{Job, Scope};
 use crate::limits;
 use crate::placement::{phone_address, rendezvous, stable_hash};
 
-/// The interval for an agent's phone unless the site sets one: a failure is noticed within 8 s.
+/// The default probe interval for an agent's phone, which detects a failure within 8 s.
 const AGENT_INTERVAL_S: u32 = 4;
 /// The interval for a contact that ignored an INVITE. A rebooted phone re-registers anyway; this covers network
 /// outages.
@@ -101,7 +101,7 @@ impl Target {
         matches!(self, Self::Phone(phone) if state.is_phone_unreachable(phone))
     }
 
-    /// The command that reports a result, unless the state has it.
+    /// The command that reports a probe result; `None` if the replicated state already reflects it.
     fn report(&self, state: &State, failed: Option<u16>) -> Option<Command> {
         let phone_status =
             |(tenant, phone), contact| Command::PhoneStatus(PhoneProbeResult { tenant, phone, failed, contact });
@@ -147,8 +147,8 @@ impl Probes {
                 // The first probes are spread over the interval.
                 let phase = u32::try_from(stable_hash(&format!("{target:?}"), 0) % 1_000).unwrap_or(0);
                 let first = match target.is_failing(state) {
-                    // Starting at the threshold makes a new registration cut the retry interval short, and probes for
-                    // recovery immediately.
+                    // A target that is already unreachable is probed immediately. Its failure count starts at the
+                    // threshold, so that a new registration interrupts the retry interval.
                     true => (Duration::ZERO, FAILURES_MAX),
                     false => (plan.interval * phase / 1_000, 0),
                 };
@@ -176,7 +176,8 @@ async fn run(
             // Planned only now, since the contacts or the lease may have changed during the wait.
             let sent = plan()?;
             let status = context.effects.send_options(sent.contacts, sent.trunk).await;
-            // A timeout proves nothing without the lease, or if the phone has registered meanwhile.
+            // Discard a failure if this node has lost its lease or the phone has re-registered since the probe was
+            // sent.
             let is_valid = is_reachable(status) || plan()?.registered_at == sent.registered_at;
             is_valid.then_some((status, sent.interval, sent.registered_at))
         };

@@ -1,5 +1,6 @@
-//! The queue actor: it samples the service-level window and pushes it to the wallboards of all nodes, runs the timers
-//! of wait thresholds, paces its campaigns, and raises the alarm about overflow to a dead extension.
+//! The queue actor. It samples the service-level window and publishes it to all nodes for their wallboards, runs the
+//! wait threshold timers, paces the queue's campaigns, and raises an alarm when callers overflow to an unregistered
+//! extension.
 
 mod pacer;
 pub mod window;
@@ -120,14 +121,14 @@ impl Entity for Queue {
         }
         self.not_before = Instant::now() + Duration::from_millis(INTERVAL_MS);
         let now = context.effects.now();
-        // Before the next threshold is computed, which skips those that have passed.
+        // Check this before computing the next threshold, because that skips the thresholds that have already passed.
         if self.threshold.is_some_and(|at| at <= now) {
             context.publish(Update::ThresholdExceeded);
         }
         self.threshold = next_threshold(&context.state.read(), &self.key, now);
         self.reconcile_pacer(scope);
         self.check_overflow(scope, &context.state.read());
-        // A sign-in or registration clears the alarm, and neither wakes this actor.
+        // Poll while the alarm is raised: a sign-in or registration clears it, but neither wakes this actor.
         let next = self.update_window(scope, now).filter(|_| !self.dead_end_alarm.is_raised());
         let next = next.unwrap_or(now.plus(INTERVAL_MS));
         let next = self.threshold.map_or(next, |at| at.min(next));
@@ -135,7 +136,7 @@ impl Entity for Queue {
     }
 
     fn retire(&mut self, scope: &Scope) -> bool {
-        // The successor may be a node that has just started.
+        // Publish the window once more, since the actor may be moving to a node that has just started and has no copy.
         let context = &scope.context;
         if let Some(window) = context.windows.current(&self.key, context.effects.now()) {
             context.publish(Update::Window(self.key.clone(), window));

@@ -53,7 +53,8 @@ impl<K: Ord + Send + Sync + 'static> Actor for Supervisor<K> {
         let mut index = self.index.write();
         if let Some(key) = index.keys.remove(&cell.get_id()) {
             index.actors.remove(&key);
-            // Under the lock, so that no successor starts before its backoff is known.
+            // Called while the lock is held, so that a replacement actor cannot start before its restart backoff is
+            // recorded.
             (self.on_exit)(key, exit);
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! The trunk actor: registration at the carrier, OPTIONS probes, and one health verdict from the calls of all nodes.
+//! The trunk actor: it registers with the carrier, sends OPTIONS probes, and assesses the trunk's health from the calls
+//! of all nodes.
 
 pub mod health;
 
@@ -38,8 +39,8 @@ impl Registration {
         })
     }
 
-    /// Whether the account was removed from the site, so that the binding must be removed. Otherwise some node
-    /// refreshes it.
+    /// Whether the site no longer has this account, so that it must be unregistered at the carrier. Otherwise the
+    /// binding is left in place for this or another node to refresh.
     pub fn is_obsolete(&self, state: &State) -> bool {
         account(state, &self.trunk)
             .is_none_or(|current| current.registrar != self.account.registrar || current.user != self.account.user)
@@ -77,8 +78,8 @@ impl Trunk {
         }
     }
 
-    /// The alarm for an open breaker, and when it expires if there are no probes. A trunk that is down has its own
-    /// alarm.
+    /// The alarm for an open circuit breaker, and the time at which it expires unless the trunk is probed again. `None`
+    /// for a trunk that is down, which has its own alarm.
     fn outage_alarm(&self, state: &State, now: TimeMs) -> Option<(Alarm, Instant)> {
         let open = state.trunk_outage(&self.key)?;
         let remaining = health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
@@ -92,7 +93,7 @@ impl Trunk {
             if current.plan.is_obsolete(state) {
                 current.unregister.cancel();
             }
-            // A successor waits for the removal, because it may register the same contact.
+            // A new registration must wait until the old one has unregistered, because both may use the same contact.
             let keep_current = match current.unregister.is_cancelled() {
                 true => !current.job.is_finished(),
                 false => plan.as_ref() == Some(&current.plan),

@@ -40,8 +40,9 @@ impl Withdrawal {
                 Err(CommandError::NoQuorum | CommandError::Unknown(_)) => {
                     tokio::time::sleep(limits::RETRY_DELAY).await;
                 }
-                // Either the call was never created, or its reply has expired. If it was created, it is here without an
-                // actor, and the actor that it gets later ends it because the caller's leg is missing.
+                // Either the call was never created, or its stored reply has expired. In the latter case the call
+                // exists on this node without an actor; once it gets one, that actor ends it because the caller's leg
+                // is missing.
                 Ok(_) | Err(_) => return None,
             }
         };
@@ -54,7 +55,8 @@ impl Withdrawal {
             let (row, is_applied) = {
                 let state = self.state.read();
                 let row = state.calls.get(&call);
-                // A late ACK may be for a retransmission, which the caller got after the new owner's answer.
+                // Leave the call alone if the new owner has answered it. A late ACK may only acknowledge a
+                // retransmitted rejection that reached the caller after that answer.
                 if is_awaiting_ack && row.and_then(|row| row.leg(leg)).is_some_and(|leg| leg.answered_at.is_some()) {
                     return None;
                 }

@@ -1,10 +1,10 @@
-//! Finds the nodes, access token and CA certificate when the command line does not specify them.
+//! Locates the node URLs, access token and CA certificate when the command line does not specify them.
 //!
-//! A local node reports the paths of its own files; file permissions decide which users may read them. Otherwise the
-//! files are in the user's or the system's configuration directory, where `strowger login` stored them or an operator
-//! copied them, or in the local node's data directory. [`crate::endpoint`] reads them.
+//! A local node reports the paths of its own token and CA files; file permissions decide which users may read them.
+//! Otherwise, the files are looked up in the user's and the system's configuration directories, where `strowger login`
+//! or an operator put them, and then in the local node's data directory. [`crate::endpoint`] reads them.
 //!
-//! The nodes that [`crate::nodes`] discovered with a token are cached next to that token.
+//! The node addresses that were discovered using a token are cached next to that token's file.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -100,15 +100,16 @@ impl CredentialFiles {
         found.or_ca_beside_token()
     }
 
-    /// The files of a password login to this node. They take precedence over its admin token, so that commands run as
-    /// that user.
+    /// The credentials saved by a password login to this node. They take precedence over the node's admin token, so
+    /// that commands run as the logged-in user.
     fn from_session(node: Option<&Endpoint>) -> Self {
         let dir = user_config_dir().filter(|dir| dir.join(USER).is_file());
         let dir = dir.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
         dir.map(|dir| Self::in_dir(&dir)).unwrap_or_default()
     }
 
-    /// A data directory holds both files. Without the CA, no other node could be reached while the local one is down.
+    /// Falls back to a CA file next to the token, since a node's data directory holds both. Without the CA, no other
+    /// node could be reached while the local one is down.
     fn or_ca_beside_token(self) -> Self {
         let token = self.token.as_deref().filter(|token| is_in_safe_dir(token));
         let sibling = token.map(|token| token.with_file_name(CA));
@@ -226,8 +227,8 @@ fn cache_paths(token_file: &Path) -> impl Iterator<Item = PathBuf> {
     sibling.into_iter().chain(fallback)
 }
 
-/// False for a world-writable directory such as /tmp, where another user could plant a file next to the token to have
-/// the token sent to them.
+/// Whether the token's directory is not world-writable. In a directory such as /tmp, another user could plant a node
+/// cache or CA file next to the token, and so have the token sent to their own server.
 fn is_in_safe_dir(token_file: &Path) -> bool {
     let dir = token_file.with_file_name(".").metadata();
     dir.is_ok_and(|metadata| metadata.mode() & 0o002 == 0)
@@ -245,9 +246,9 @@ pub fn cache_nodes(token_file: &Path, urls: &[String]) {
     let _ = cache_paths(token_file).find(|path| write(path).is_ok());
 }
 
-/// The nodes last discovered with this token. `None` if no `configured` node is among them, since those then belong to
-/// another cluster or have never responded. Also `None` if the token is newer than the cache, since the cluster may
-/// have been re-created.
+/// Returns the cached nodes that were last discovered with this token. `None` if the cache lists none of the
+/// `configured` nodes, which means that they belong to another cluster or have never responded. Also `None` if the
+/// token is newer than the cache, since the cluster may have been re-created.
 pub fn cached_nodes(token_file: &Path, configured: &[Endpoint]) -> Option<CachedNodes> {
     let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
     let token_modified = modified(token_file);
@@ -267,7 +268,7 @@ pub fn cached_nodes(token_file: &Path, configured: &[Endpoint]) -> Option<Cached
 pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     // The pid keeps concurrent commands from sharing a temporary file.
     let temp_path = path.with_extension(format!("{}.new", std::process::id()));
-    // An existing file would keep its mode.
+    // Remove any leftover file first, because it would keep its old permissions.
     remove(&temp_path)?;
     let mut options = std::fs::OpenOptions::new();
     let mut file = options.write(true).create_new(true).mode(0o600).open(&temp_path)?;

@@ -56,8 +56,8 @@ pub fn discover(client: &Client) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Lets a saved login follow a CA rotation. The bundle is taken only from a node that the saved CAs have authenticated.
-/// After a failure, the next discovery tries again.
+/// Updates the saved login's CA bundle after a CA rotation. The new bundle is accepted only from a node that was
+/// authenticated with the saved CAs. After a failure, the next discovery tries again.
 pub fn update_login_ca(client: &Client) {
     let (roots, index) = (&client.access().roots, client.attached());
     if client.endpoint(index).tls

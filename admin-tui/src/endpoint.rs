@@ -95,7 +95,8 @@ fn split_host(rest: &str) -> Option<(String, Option<u16>)> {
     (!host.is_empty() && host.chars().all(is_host_char)).then(|| (host.to_owned(), port))
 }
 
-/// A bearer token. It is written into one header and the user's own file, never into logs.
+/// A bearer token. It is only sent in the `Authorization` header and saved to the user's token file, and is never
+/// logged.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token(String);
 

@@ -8,7 +8,8 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// A CLI command waits this long for a response, then exits with code 4.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a write with an unknown outcome is retried: longer than a failover. Then the user must check the state.
+/// How long a write with an unknown outcome is retried. This is longer than a failover takes. After that, the user must
+/// check whether the write was applied.
 pub const RETRY_PERIOD: Duration = Duration::from_secs(10);
 
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -19,7 +20,8 @@ pub const RETRY_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Applying a site takes longer, because 10,000 rows and audio files may have to be replicated.
 pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The longest SQL query, plus its wait for a slot and for the reporting database.
+/// Timeout for a SQL query: the maximum run time, plus time spent waiting for a query slot and for the reporting
+/// database.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Timeout for downloading a recording: an hour of audio is 115 MB, and some links are slow.
@@ -44,7 +46,7 @@ pub const VERY_SLOW_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The console's timeout for expensive queries. Other data keeps updating meanwhile.
 pub const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// For an erasure preview, which reads every table with personal data.
+/// Timeout for an erasure preview, which reads every table with personal data.
 pub const FULL_SCAN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Cases that the console loads without a filter.
@@ -147,10 +149,11 @@ pub const NOTE_CHARS_MAX: usize = 500;
 /// Maximum depth of nested detail pages; further ones are not opened.
 pub const PAGES_MAX: usize = 16;
 
-/// Agents on the overview besides those who need attention. No screen has more lines; the Agents view lists all.
+/// Maximum agents on the overview, besides those who need attention. No screen fits more; the Agents view lists them
+/// all.
 pub const OVERVIEW_AGENTS_MAX: usize = 100;
 
-/// Messages waiting for the console's loop. When the queue is full, senders wait.
+/// Capacity of the console's message channel. When it is full, senders wait.
 pub const MESSAGES_MAX: usize = 256;
 
 /// Extensions with a wrong password that `doctor` lists; the rest are only counted.

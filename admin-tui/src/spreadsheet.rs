@@ -187,7 +187,8 @@ impl Cell {
                 Ok(number) if number.is_finite() && text.len() <= EXCEL_PRECISION => {
                     Self::Decimal(number, text.to_owned())
                 }
-                // Excel would round it, or it predates a change of the field's type.
+                // Keep it as text: either Excel would round it, or it is not a number because it was stored before the
+                // field's type changed.
                 _ => Self::Text(text.to_owned()),
             }),
         };

@@ -85,7 +85,7 @@ pub fn pending_joins(
     Ok(pending)
 }
 
-/// A token with its key.
+/// A join token row with its store key.
 type TokenEntry = (Vec<u8>, JoinTokenRow);
 
 fn tokens(store: &Store, group: GroupId) -> Result<Vec<TokenEntry>, StoreError> {
@@ -154,7 +154,7 @@ impl Admission<'_> {
         };
         token.used = Some((*key_hash, node));
         self.put(&key, &encode(&token));
-        // Token rows are swept, so the number needs its own row to stay reserved.
+        // Expired token rows are deleted, so a separate row keeps the node number reserved.
         self.put(&number_key(self.group, node), &[]);
         Ok(InternalReply::Admitted(node))
     }

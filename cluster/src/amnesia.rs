@@ -143,11 +143,11 @@ impl Core {
             return Ok(known.data_lost_response());
         }
         self.peers_with_lost_data.lock().remove(&from);
-        // A new incarnation that passed the check supersedes what the previous one reported about its availability.
+        // Once a new incarnation has passed the check, the previous one's availability report is obsolete.
         if known.is_none_or(|known| known.incarnation < current.incarnation) {
             self.availability.record(from, None);
         }
-        // A starting node's mark is synced, because the node begins to vote on the strength of this response.
+        // For a starting node, sync the mark to disk, because that node begins to vote once it gets this response.
         self.store_highest(from, known, current, report.is_starting).map_err(to_message)?;
         Ok(AmnesiaResponse::Intact(self.report(false, from).position))
     }
@@ -187,9 +187,9 @@ impl Core {
         }
     }
 
-    /// Compares the high-water mark that `peer` holds for this node with the actual position. If nothing is missing,
-    /// that counts as a confirmation by `peer`. This matters when all voters known to this node have since been
-    /// replaced: the new ones confirm it here.
+    /// Compares the high-water mark that `peer` holds for this node with this node's actual position. If nothing is
+    /// missing, that counts as a confirmation by `peer`. This lets a node pass the check even if all the voters it
+    /// knows have been replaced, since the new ones contact it.
     fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, mark: Option<&HighWaterMark>) {
         let current = self.report(false, self.node);
         match mark.filter(|mark| mark.shows_loss(&current.position, current.last)) {
@@ -249,8 +249,9 @@ impl Core {
             return Err("no peer has checked this node yet".to_owned());
         }
         if self.is_sole_voter() {
-            // No other node can lead a cluster whose only voter is this one. If one tries, this node has probably lost
-            // its membership, and the entries it has written since must not be merged with the others' log.
+            // If this node is the only voter, no other node can be the leader. If one claims to be, this node has
+            // probably lost its record of the membership, and the entries that it has written since must not be merged
+            // with the other nodes' log.
             task::spawn(self.clone().check_with_unknown_voter(from));
             return Err("this node knows of no other voter".to_owned());
         }
@@ -285,7 +286,7 @@ impl Core {
             checkers.extend(self.identity.seeds.iter().map(|(node, _)| *node));
         }
         checkers.remove(&self.node);
-        // A majority, less this node. At least one peer must confirm, unless there is none.
+        // A majority of the voters, not counting this node. At least one peer must confirm, unless there are no peers.
         let needed = (count / 2).max(1).min(checkers.len());
         (checkers, needed)
     }

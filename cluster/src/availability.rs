@@ -63,7 +63,7 @@ impl Unavailable {
     }
 }
 
-/// Completes "the node is".
+/// Formats as the continuation of the sentence "the node is …".
 impl fmt::Display for Unavailable {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -84,7 +84,8 @@ impl fmt::Display for Unavailable {
 /// The availability of this node, and the reports of its peers.
 pub(crate) struct Availability {
     fenced: CancellationToken,
-    /// A child of `fenced`, replaced after each snapshot installation.
+    /// The token behind [`Self::read_guard`]. It is a child of `fenced`, and is cancelled and replaced on each snapshot
+    /// installation.
     rows: Mutex<CancellationToken>,
     /// Cancelled once this node knows whether it is behind, or has timed out waiting for a leader.
     started: CancellationToken,
@@ -189,8 +190,8 @@ impl Cluster {
         self.core.availability.started.cancelled().await;
     }
 
-    /// Take this before reading rows. If it is cancelled afterwards, the read may be incomplete because the node was
-    /// fenced or installed a snapshot.
+    /// Returns a token to obtain before reading rows. If the token is cancelled by the end of the read, the result may
+    /// be incomplete, because the node was fenced or installed a snapshot.
     pub fn read_guard(&self) -> CancellationToken {
         self.core.availability.read_guard()
     }
@@ -240,7 +241,7 @@ pub(crate) async fn report_periodically(core: Arc<Core>) {
     }
 }
 
-/// Best effort: older versions drop the request.
+/// Sends this node's availability to `peers`. This is best effort, since older versions ignore the request.
 pub(crate) async fn report(transport: &Arc<Transport>, peers: Vec<NodeNumber>, state: Option<Unavailable>) {
     let send = |node| transport.rpc::<_, ()>(node, StreamKind::Availability, &state, limits::PROGRESS_INTERVAL);
     join_all(peers.into_iter().map(send)).await;

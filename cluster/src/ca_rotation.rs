@@ -1,12 +1,12 @@
-//! Rotates the cluster CA.
+//! Rotates the cluster CA, in several steps.
 //!
-//! A [`CaSet`] contains private keys, so it stays out of the log, snapshots and backups. It lives in each node's
-//! identity file, and every node pushes its own to members that have an older version. A step therefore completes
-//! after any crash once one node has stored it.
+//! A [`CaSet`] contains private keys, so it is kept out of the log, snapshots and backups. It is stored in each node's
+//! identity file, and every node pushes its copy to members that have an older version. Once any node has stored a
+//! step, the step therefore completes despite crashes.
 //!
 //! Invariant: a step is taken only when all members have stored the previous one, so no two members are more than one
-//! step apart. Because all must be up anyway, the member with the lowest ID serialises the steps; unlike the leader,
-//! it does not change in an election.
+//! step apart. Since all members must be up anyway, the one with the lowest ID coordinates the steps; unlike the
+//! leader, it does not change in an election.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub enum CaRequest {
     Install(Box<CaSet>),
     /// Reissues the node's certificates.
     Renew,
-    /// For the coordinator. `force` ignores nodes that have joined but never started.
+    /// Asks the coordinator to take a step. `force` ignores nodes that have joined but never started.
     Step { step: CaStep, force: bool },
 }
 
@@ -69,7 +69,8 @@ impl Cluster {
     /// Takes a step of a CA rotation. `force` ignores nodes that have joined but never started.
     ///
     /// # Errors
-    /// [`CaError`]. Only after [`CaError::Unconfirmed`] may the step have been taken.
+    /// After [`CaError::Unconfirmed`], the step may or may not have been taken. After any other [`CaError`], it was
+    /// not.
     pub async fn rotate_ca(&self, step: CaStep, force: bool) -> Result<(), CaError> {
         let core = self.core.clone();
         let result = self.run(async move { core.request_ca_step(step, force).await });

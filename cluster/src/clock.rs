@@ -1,4 +1,5 @@
-//! Connects the cluster clock to leases, which carry its readings, and to the log, which carries its steps.
+//! Integrates the cluster clock with the node: clock readings are exchanged in lease requests and responses, and clock
+//! steps are replicated through the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,8 @@ impl Core {
     /// Records the clock reading in a lease request, and returns the timestamp for the response.
     pub fn exchange_clocks(&self, from: NodeNumber, request: &LeaseRequest) -> u64 {
         let now = BootTime::now();
-        // An older release reports only an offset, which is 0 until measured. The startup wait gives it time to do so.
+        // An older release sends only its clock offset, which is 0 until measured. So the offset is used only after the
+        // startup wait, which gives it time to be measured.
         let derived = || self.clock.is_synced().then(|| wall_clock_ms().saturating_add_signed(request.offset_ms));
         if let Some(system_ms) = request.system_ms.or_else(derived) {
             self.clock.record_reading(from, system_ms, now);

@@ -105,8 +105,8 @@ impl Cluster {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let lock = lock(&config.data_dir)?;
         crate::store::error_latch::check_marker(&config.data_dir)?;
-        // An entry passes through a dozen short tasks in sequence. A second worker would be woken by most of them and
-        // find no work.
+        // Use a single worker. A log entry passes through a dozen short tasks in sequence, and most of them would wake
+        // a second worker that finds no work.
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("cluster")
@@ -243,7 +243,8 @@ impl Cluster {
         self.core.lease_valid()
     }
 
-    /// Relinquishes the lease, once for each `declaration` that this node is down.
+    /// Relinquishes the lease after this node has been declared down. Repeated calls with the same `declaration` have
+    /// no effect.
     pub fn relinquish_lease(&self, declaration: u64) {
         self.core.leases.relinquish(declaration, strowger_lease::BootTime::now());
     }
@@ -254,7 +255,8 @@ impl Cluster {
         !self.lease_remaining().is_zero()
     }
 
-    /// Increases whenever this node may have been declared down, before it may act again.
+    /// A counter that increases whenever this node may have been declared down. The increase happens before the node
+    /// can act again.
     pub fn lease_revalidations(&self) -> u64 {
         self.core.heartbeats.revalidations() + self.core.leases.lapses()
     }
@@ -318,7 +320,7 @@ impl Cluster {
         let core = &self.core;
         let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
         let found = admission::pending_joins(&core.store, core.group, core.date_ms(), &members);
-        // Other readers report store errors.
+        // A store error can be ignored here, because other readers report it.
         found.unwrap_or_default()
     }
 
@@ -543,8 +545,8 @@ async fn start(
     if let Some(reason) = amnesia::stored_fence(&store)? {
         return Err(OpenError::FencedOff(reason));
     }
-    // The store is updated first. After a crash in between it is ahead of the identity's count, which is not mistaken
-    // for a rollback.
+    // Update the store before the identity's incarnation file. A crash in between then leaves the store ahead, which is
+    // not mistaken for a rollback.
     let incarnation = store.next_incarnation()?;
     identity::record_incarnation(&config.data_dir, incarnation)?;
     let syncs = Arc::new(AtomicU64::new(0));
@@ -571,7 +573,7 @@ async fn start(
             Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
             None => OpenError::Raft(error.to_string()),
         })?;
-    // From here on this node acknowledges entries that an unfinished repair's copy lacks.
+    // Discard any unfinished repair: from now on this node acknowledges entries that the partial copy lacks.
     crate::repair::discard(&config.data_dir)?;
     let (events, _) = broadcast::channel(limits::EVENTS_QUEUED_MAX);
     let core = Arc::new(Core {

@@ -1,5 +1,7 @@
-//! Which builds may share a cluster. A sealed feature level is the same in every build; an open one is identified by a
-//! fingerprint.
+//! Decides which builds may run in the same cluster.
+//!
+//! A sealed (released) feature level is defined identically in every build. An open (unreleased) level can differ
+//! between builds, so it is identified by a fingerprint.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,7 +26,7 @@ pub struct Build {
 }
 
 impl Build {
-    /// True if both define the highest level that they share in the same way.
+    /// True if the two builds have the same definition of the highest feature level that both support.
     pub fn is_compatible(&self, other: &Self) -> bool {
         let shared = self.level.min(other.level);
         self.fingerprint_of(shared) == other.fingerprint_of(shared)
@@ -43,8 +45,8 @@ impl fmt::Display for Build {
 }
 
 impl Core {
-    /// Why this starting node has to exit: an incompatible build is in service, or fewer than `needed` of the other
-    /// `voters` are compatible. A node that is already running never exits for this reason.
+    /// The reason, if any, why this starting node must exit: a node with an incompatible build holds a lease, or fewer
+    /// than `needed` of the other `voters` are compatible. A node that is already running never exits for this reason.
     pub fn build_conflict(&self, voters: &BTreeSet<NodeNumber>, needed: usize) -> Option<FenceReason> {
         let refused = self.transport.incompatible();
         let remaining = voters.iter().filter(|node| !refused.contains_key(node));

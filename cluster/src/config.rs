@@ -37,8 +37,8 @@ impl Timing {
         silence_factor: 1,
     };
 
-    /// For hosts with few cores: 500/1000/150 ms, leases of 1,000 ms. There a healthy node can be starved of CPU for
-    /// half a second, and would lose its calls if it were declared dead.
+    /// For hosts with few cores: 500/1000/150 ms, leases of 1,000 ms. On such hosts a healthy node can be starved of
+    /// CPU for half a second, and would lose its calls if it were declared dead.
     pub const STARVED: Self = Self {
         election_min: Duration::from_millis(500),
         election_max: Duration::from_millis(1_000),
@@ -85,7 +85,7 @@ pub struct ClusterConfig {
     /// Matches commands that only the proposing node has to act on immediately. Other nodes may be notified of their
     /// commit up to [`crate::limits::COMMIT_NOTIFY_DELAY_BUSY`] later, and then apply several entries in one batch.
     pub is_proposer_local: fn(&[u8]) -> bool,
-    /// Encodes a clock step as a command, for a state machine that can step.
+    /// Encodes a clock step as a state machine command. Only used if the state machine supports clock steps.
     pub encode_step: fn(ClockStep) -> Vec<u8>,
     /// The tables in the [change journal](crate::journal); the state machine's private tables are always excluded.
     pub journal_tables: Vec<Table>,

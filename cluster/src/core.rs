@@ -206,7 +206,8 @@ impl Core {
         }
         self.store.error_latch().fenced.cancel();
         if matches!(reason, FenceReason::Diverged { .. }) {
-            // The diverged rows have valid checksums, so only the marker keeps the node from restarting on them.
+            // Persist a fence marker. Diverged rows have valid checksums, so nothing else would stop the node from
+            // restarting with them.
             self.store.error_latch().persist(&reason);
         }
         tracing::error!(%reason, "node is self-fencing");
@@ -333,7 +334,7 @@ pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
     let mut revalidation: Option<tokio::task::JoinHandle<()>> = None;
     let mut ticks = ticker::aligned_interval(limits::LEASE_RENEWAL);
-    // The leader of the previous tick's renewal, if this tick's may be skipped.
+    // The leader that renewed the lease on the previous tick; `None` if this tick's renewal must not be skipped.
     let mut skippable_leader = None;
     while core.next_tick(&mut ticks).await {
         // Let the lease expire, so that the other nodes can take over from a node whose disk has stalled.
@@ -374,7 +375,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         }
         let length = Duration::from_millis(response.lease_ms);
         core.leases.observe_length(length);
-        // A revalidation starts only with a grant, so no renewal is skipped while one is needed.
+        // Revalidation is triggered by a lease grant, so never skip a renewal while one is needed.
         skippable_leader = (!core.needs_revalidation()).then_some(leader);
         let is_revalidating = revalidation.as_ref().is_some_and(|revalidation| !revalidation.is_finished());
         if !remaining.is_zero() && !is_revalidating && core.needs_revalidation() {
@@ -478,7 +479,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     while core.next_tick_even_if_fenced(&mut ticks).await {
         if core.leader() != Some(core.node) {
             core.peers.clear_lease_expiries();
-            // The new leader watches the clocks now.
+            // Clock skew is now monitored by the new leader.
             alarmed.clear();
             // Every leader change emits an event, and there is nothing to check until then.
             core.next_event(&mut events).await;

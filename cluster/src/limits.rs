@@ -6,8 +6,8 @@ pub use strowger_lease::limits::{
     CLOCK_OFFSET_MAX_MS, CRASH_HOLD_DOWN, HEARTBEAT_INTERVAL, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL,
 };
 
-/// While this much of its lease remains, a node skips every second renewal. Only the long leases for hosts with few
-/// cores reach it.
+/// A node skips every second lease renewal while at least this much of its lease remains. Only the longer leases used
+/// on hosts with few cores exceed it.
 pub const RENEWAL_SKIP_THRESHOLD: Duration = Duration::from_millis(700);
 
 /// Proposals in one log entry. More wait for the next entry.
@@ -19,8 +19,8 @@ pub const ENTRY_BYTES_MAX: usize = 1 << 20;
 /// Entries that the leader replicates concurrently; further proposals accumulate meanwhile.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 
-/// An entry starts when its predecessors have completed, or when the last of them has taken this long. Between nearby
-/// nodes an entry takes less; between distant ones, entries are pipelined.
+/// The leader starts a new entry once the previous ones have completed, or once the latest has been in flight this
+/// long. Nearby nodes complete entries faster than this, so only distant nodes use pipelining.
 pub const PIPELINE_DELAY: Duration = Duration::from_millis(10);
 
 /// How long a follower delays a deferred proposal in order to forward it in a batch.
@@ -31,11 +31,12 @@ pub const ENTRY_BATCH_DELAY: Duration = Duration::from_millis(30);
 pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// CPU utilisation from which the leader delays entries to batch more proposals.
 pub const CPU_SATURATED: f64 = 0.85;
-/// CPU utilisation below which the leader stops delaying entries. The margin covers the CPU that batching saves.
+/// CPU utilisation below which the leader stops delaying entries. The gap to [`CPU_SATURATED`] allows for the CPU time
+/// that batching itself saves.
 pub const CPU_RECOVERED: f64 = 0.6;
 
-/// With this many entries within [`PACING_WINDOW`], the next one waits the full [`PACING_GAP_MAX`]; with fewer,
-/// proportionally less.
+/// Once this many entries have started within [`PACING_WINDOW`], the next one is delayed by the full
+/// [`PACING_GAP_MAX`]. With fewer, the delay is proportionally shorter.
 pub const PACING_ENTRIES: u32 = 10;
 /// See [`PACING_ENTRIES`].
 pub const PACING_WINDOW: Duration = Duration::from_millis(250);
@@ -44,8 +45,8 @@ pub const BATCH_TARGET: usize = 16;
 /// The longest pacing gap between the starts of two entries. It is short relative to call setup, which takes a few
 /// entries.
 pub const PACING_GAP_MAX: Duration = Duration::from_millis(30);
-/// After this many consecutive entries whose delay batched nothing, pacing stops until an entry has two proposals
-/// again: the client is evidently sending commands serially.
+/// Pacing is suspended after this many consecutive delays that collected no further proposal, since the client is
+/// evidently sending commands one at a time. It resumes once an entry has two proposals.
 pub const PACING_MISSES_MAX: u32 = 4;
 
 /// Once [`BATCH_TARGET`] is reached, proposals that arrive within this gap form a burst and share an entry.
@@ -59,12 +60,14 @@ pub const BATCH_IDLE_THRESHOLD: Duration = Duration::from_millis(50);
 /// How long a commit notification may be delayed if the follower need not act on the entry immediately.
 pub const COMMIT_NOTIFY_DELAY: Duration = Duration::from_millis(50);
 
-/// The delay while the log is busy, that is, after [`BUSY_ENTRIES`] consecutive entries less than this far apart.
+/// Replaces [`COMMIT_NOTIFY_DELAY`] while the log is busy, that is, after [`BUSY_ENTRIES`] consecutive entries less
+/// than this far apart.
 pub const COMMIT_NOTIFY_DELAY_BUSY: Duration = Duration::from_millis(100);
 /// See [`COMMIT_NOTIFY_DELAY_BUSY`]. A single call produces fewer entries.
 pub const BUSY_ENTRIES: u32 = 12;
 
-/// If an entry is not committed within this time, the spare followers get it too.
+/// If an entry is not committed within this time, it is also sent to the spare followers, those not needed for a
+/// quorum.
 pub const SPARE_TIMEOUT: Duration = Duration::from_millis(10);
 /// Command bytes buffered for a spare follower before they are flushed.
 pub const BACKLOG_BYTES_MAX: usize = 512 << 10;
@@ -122,10 +125,10 @@ pub const BATCH_POSITION_BYTES: usize = 1 << 10;
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
-/// Applied entries that touch only private rows are buffered up to this count. That many may have to be replayed after
-/// a crash.
+/// How many applied entries may be buffered in memory if they change only the state machine's private rows. Up to this
+/// many may have to be replayed after a crash.
 pub const BUFFERED_ENTRIES_MAX: u64 = 256;
-/// They are also flushed once they have changed this many rows, which take a few milliseconds to write.
+/// Buffered entries are also flushed once they have changed this many rows, which take a few milliseconds to write.
 pub const BUFFERED_ROWS_MAX: usize = 4_096;
 
 /// Bytes of rows in one chunk of a snapshot.
@@ -257,7 +260,8 @@ pub const SILENCE_POLL_TIMEOUT: Duration = Duration::from_millis(100);
 /// Timeout for fetching the leader's last log index during a lease revalidation.
 pub const REVALIDATION_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Survivors of a dead leader stand for election at this interval, the most complete log first.
+/// After the leader fails, the remaining voters start elections this far apart, beginning with the one that has the
+/// most complete log.
 pub const ELECTION_STAGGER: Duration = Duration::from_millis(30);
 
 /// How long a survivor waits for the log positions of the others.
@@ -285,7 +289,7 @@ pub const EVENTS_QUEUED_MAX: usize = 256;
 /// Maximum size of a bootstrap request or response.
 pub const JOIN_BYTES_MAX: usize = 64 << 10;
 
-/// Default lifetime of a CA, in days. Replacing it touches every TLS phone, so it is long.
+/// The default lifetime of a CA, in days. It is long, because replacing the CA affects every phone that uses TLS.
 pub const CA_DAYS_DEFAULT: u32 = 3_650;
 
 /// Lifetimes of a CA that an operator may choose, in days.
@@ -297,7 +301,8 @@ pub const CA_REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a CA rotation step is resent to a member that has not confirmed it.
 pub const CA_PUSH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A connection of a retired CA stays open this long after its replacement, for requests in flight.
+/// A connection authenticated by a retired CA stays open this long after it is replaced, so that requests in flight can
+/// finish.
 pub const RETIRED_CONNECTION_DRAIN: Duration = Duration::from_secs(3);
 
 pub const TOKEN_TTL_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -336,5 +341,5 @@ pub const WIPE_GAP_BYTES: u64 = 64 << 20;
 /// The change journal keeps one to two segments of this size. A consumer that falls further behind has to rescan.
 pub const JOURNAL_SEGMENT_BYTES: u64 = 32 << 20;
 
-/// Leader changes across which the journal can verify a consumer's position.
+/// How many recent leaders the journal remembers. It cannot verify a consumer's position from before these.
 pub const JOURNAL_LEADERS_MAX: usize = 256;

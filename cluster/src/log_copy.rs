@@ -41,8 +41,9 @@ impl CopyPosition {
 }
 
 impl Cluster {
-    /// Reads from `first` towards `last`, which must be applied: at least one entry, and at most `bytes_max`. Returns
-    /// them with the position reached, or `None` if this node's log lacks `first`. Blocks.
+    /// Reads entries from index `first` up to `last`, which must already be applied. Reads at least one entry, and
+    /// otherwise stops at `bytes_max` bytes. Returns the entries and the position reached, or `None` if this node's log
+    /// lacks `first`. This call blocks.
     pub fn read_log(
         &self,
         first: u64,

@@ -124,7 +124,7 @@ impl Core {
         metrics.membership_config.membership().get_joint_config().len() > 1
     }
 
-    /// True while the newest membership is not applied yet.
+    /// True while the latest membership change has not been applied yet.
     fn is_change_in_progress(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -199,8 +199,8 @@ impl Core {
             Role::Learner => ChangeMembers::RemoveNodes(BTreeSet::from([node])),
         };
         self.change_membership(change, false).await?;
-        // Recorded after the membership change, because the record disconnects the node, whose vote that change may
-        // need.
+        // Record the removal only after the membership change: recording it disconnects the node, and the change may
+        // need that node's vote.
         let recorded = self.propose_internal_as_leader(InternalCommand::Remove { node }).await;
         recorded.ok_or(MemberError::NoQuorum)?;
         tracing::info!(node, "node removed");
@@ -241,7 +241,7 @@ impl Core {
 
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
         crate::admission::is_removed(&self.store, self.group, node).unwrap_or_else(|error| {
-            // This fences the node. Returning true would make the peer shut down.
+            // A read error fences this node. Return false, because true would make the peer shut down.
             self.store.error_latch().raise(&error);
             false
         })
@@ -284,7 +284,7 @@ pub async fn promote_learners(core: Arc<Core>) {
     }
 }
 
-/// Announces this node whenever the membership lacks it or its current address.
+/// Sends `Hello` to the leader whenever the membership lacks this node or lists an outdated address for it.
 pub async fn announce_self(core: Arc<Core>) {
     let mut hint = None;
     let mut ticks = ticker::aligned_interval(HELLO_INTERVAL);

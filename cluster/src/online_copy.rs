@@ -151,8 +151,8 @@ impl RowsFile {
         Ok(std::iter::from_fn(move || reader.next_encoded().transpose()).fuse())
     }
 
-    /// True if the file at `path` is in the postcard format. Its first chunk then starts with the number
-    /// of the `state` family, where MessagePack has a map marker.
+    /// True if the file at `path` is in the older postcard format. In that format the first chunk starts with the
+    /// number of the `state` column family, whereas MessagePack starts with a map marker.
     pub fn is_postcard(path: &Path) -> bool {
         let first = SnapshotReader::open(path).and_then(|mut reader| reader.next_encoded());
         matches!(first, Ok(Some(chunk)) if chunk.first() == Some(&1))

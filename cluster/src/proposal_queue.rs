@@ -53,7 +53,7 @@ impl ProposalLoad {
         self.urgent -= usize::from(proposal.origin == ProposalOrigin::Urgent);
     }
 
-    /// Whether calls have no audio until one of these proposals is committed.
+    /// Whether any proposal is urgent, meaning that calls have no audio until it is committed.
     pub fn is_urgent(&self) -> bool {
         self.urgent > 0
     }

@@ -20,11 +20,11 @@ pub struct Scrub {
 }
 
 impl Scrub {
-    /// Verifies the next [`limits::SCRUB_STEP_BYTES`]. Returns false at the end of the pass. Blocks.
+    /// Verifies the next [`limits::SCRUB_STEP_BYTES`] bytes. Returns false at the end of the pass. This call blocks.
     ///
     /// # Errors
-    /// The data is corrupt or unreadable. Corruption also fences the node, unless it is needed for a quorum: a cold
-    /// block is no reason to stop all calls.
+    /// Fails if the data is corrupt or unreadable. Corruption also fences the node, unless the node is needed for a
+    /// quorum: corruption in rarely read data does not justify stopping all calls.
     pub fn step(
         &mut self,
         cluster: &Cluster,

@@ -63,8 +63,8 @@ impl Core {
             self.check_participation(from)?;
         }
         if kind == StreamKind::Append {
-            // Recorded before Raft acknowledges the request, so that a later leader's poll never misses a confirmation
-            // of this one.
+            // Record the contact before Raft acknowledges the request. A later leader asks each voter when it last
+            // acknowledged another leader, and the answer must include this request.
             self.leases.observe_leader(from, BootTime::now());
         }
         match kind {
@@ -160,7 +160,8 @@ impl Core {
         let file = tokio::task::block_in_place(|| staging.finish()).map_err(failed)?;
         tracing::info!(covers = ?header.meta.last_log_id, "snapshot received");
         let snapshot = Snapshot { meta: header.meta, snapshot: SnapshotRows::Staged(file) };
-        // The response to a snapshot confirms the leader as an append does, so a later leader's poll must see it.
+        // Responding to a snapshot acknowledges the leader just as an append does, so record it for a later leader's
+        // query.
         self.leases.observe_leader(from, BootTime::now());
         // Installation deletes all rows first, so reads in progress must be invalidated before it starts.
         progress.installing();

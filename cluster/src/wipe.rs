@@ -30,8 +30,8 @@ pub fn wiped_index(store: &Store) -> Result<u64, StoreError> {
 
 /// Whether there are row markers that the last wipe did not cover.
 pub fn has_pending_wipe(store: &Store) -> Result<bool, StoreError> {
-    // Each family may have one whole-family marker. Those come from a snapshot installation, and can wait for the next
-    // wipe.
+    // Ignore whole-family markers, of which each column family has at most one. They come from a snapshot installation,
+    // and can wait for the next wipe.
     let markers = read_markers(store, Family::ALL.len() + 1)?;
     Ok(markers.iter().any(|(_, key)| !key.is_empty()))
 }

@@ -1,7 +1,7 @@
-//! Latency of the customer lookup by number that every inbound call performs, over ten million rows in a real store
-//! that exceed its caches.
+//! Measures the latency of the customer lookup by number that every inbound call performs. It uses a real store with
+//! ten million rows, more than its caches hold.
 //!
-//! `cargo bench -p strowger-node --bench customers`; `STROWGER_ROWS` sets the row count.
+//! Run `cargo bench -p strowger-node --bench customers`; `STROWGER_ROWS` sets the row count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -456,8 +456,8 @@ impl Node {
     async fn announce_ready(&self, config: &NodeConfig) {
         let mut is_notified = false;
         while !self.report_status() {
-            // A host problem needs an operator command, so report readiness to systemd instead of blocking the service
-            // start.
+            // A host problem can only be fixed by an operator, so report readiness to systemd instead of blocking the
+            // service start.
             if !is_notified && self.context.has_host_problem() {
                 systemd::notify_ready();
                 is_notified = true;
@@ -509,7 +509,8 @@ impl Node {
             if urls != written {
                 written.clone_from(&urls);
                 let data = config.data.clone();
-                // Not awaited, since the disk may hang. If it is full, the CLI discovers the other nodes itself.
+                // Not awaited, since the disk may hang. If the write fails because the disk is full, the CLI discovers
+                // the other nodes itself.
                 task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
             }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
@@ -517,8 +518,9 @@ impl Node {
         }
     }
 
-    /// Whether the process can exit after a disk failure without losing calls: they fail over to other nodes, there are
-    /// none, or this node can resume them after a restart. Until then their media keeps flowing.
+    /// Whether the process can exit after a disk failure without losing calls. That is the case if the calls can fail
+    /// over to other nodes, if there are none, or if the disk is writable again so that this node can resume them after
+    /// a restart. Until then, the process keeps their media flowing.
     fn can_exit_after_disk_failure(&self, config: &NodeConfig) -> bool {
         let can_fail_over = {
             let state = self.context.state.read();
@@ -531,10 +533,12 @@ impl Node {
             || disk::check_writable(&config.data).is_ok()
     }
 
-    /// Waits until this node is fenced and should exit: it was removed from the cluster, its state diverged, or its
-    /// disk failed. In the first two cases it will never serve again; exiting alerts the operator and triggers
-    /// immediate failover. After a disk failure it may be restarted. A node with a corrupt store answers 503 until
-    /// `strowgerd repair` requests its data directory.
+    /// Waits until this node is fenced and should exit.
+    ///
+    /// If it was removed from the cluster or its state diverged, it will never serve again; exiting alerts the operator
+    /// and triggers immediate failover. After a disk failure it exits once that is safe for its calls, and may be
+    /// restarted. A node with a corrupt store keeps running and answers 503 until `strowgerd repair` needs its data
+    /// directory.
     async fn wait_fenced(&self, config: &NodeConfig) -> FenceReason {
         let mut events = self.cluster.events();
         loop {

@@ -616,7 +616,7 @@ async fn stalled_task_does_not_report_quorum_loss() {
     let bench = bench().await;
     let mut lost = std::pin::pin!(bench.context.until_quorum_lost());
     assert!(futures_util::poll!(&mut lost).is_pending());
-    // A task can block this long while encoding a large change, without polling.
+    // Simulate a task that blocks without polling, as it may while encoding a large change.
     std::thread::sleep(strowger_platform::limits::QUORUM_WAIT * 2);
     assert!(futures_util::poll!(&mut lost).is_pending());
     bench.context.stop.cancel();

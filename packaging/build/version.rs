@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-/// `VERSION+COMMIT`. `STROWGER_COMMIT` names the commit of sources that are not a Git checkout.
+/// Returns `VERSION+COMMIT`. When the sources are not a Git checkout, set `STROWGER_COMMIT` to supply the commit.
 pub fn with_commit() -> String {
     println!("cargo::rerun-if-env-changed=STROWGER_COMMIT");
     let commit = std::env::var("STROWGER_COMMIT").ok().or_else(head);
@@ -18,7 +18,7 @@ fn head() -> Option<String> {
     }
     for name in ["HEAD", "logs/HEAD"] {
         let file = rev_parse(&["--git-path", name])?;
-        // Cargo would rerun the script on every build for a missing file.
+        // Watch only files that exist: for a missing file, Cargo would rerun the script on every build.
         if Path::new(&file).exists() {
             println!("cargo::rerun-if-changed={file}");
         }

@@ -11,7 +11,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use crate::poll::DEADLINE;
 
-/// Long enough for a report on a busy machine, and short enough to try again before the deadline.
+/// Long enough to generate a report on a busy machine, and short enough to leave time for a retry before [`DEADLINE`].
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(DEADLINE.as_secs() / 2);
 /// The timeout of a connection attempt or health check, which tests use to skip a frozen or vanished node.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! The rules of `make bench`: which results may be published, and the documents derived from them.
+//! Support for `make bench`: decides which results may be published, and generates the documents that report them.
 
 mod capacity;
 pub mod conditions;
@@ -33,7 +33,8 @@ pub fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// An environment variable that overrides a workload. If it is set, the section is not published.
+/// Reads an environment variable that overrides a benchmark's workload. If it is set, that benchmark's results are not
+/// published.
 pub fn setting(name: &str) -> Option<String> {
     env_var(name).inspect(|value| withhold(format!("{name}={value} overrides the workload")))
 }
@@ -48,13 +49,14 @@ pub fn scale_factor() -> f64 {
     numeric_setting("SCALE", 1.0)
 }
 
-/// Lets the running section finish, but excludes it from publication.
+/// Marks the running benchmark section as unpublishable, without stopping it.
 pub fn withhold(reason: impl Into<String>) {
     metric::results().blockers.insert(reason.into());
 }
 
-/// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,
-/// so inheriting them would rebuild most of the workspace, and again when the run resumes.
+/// A command that runs cargo, without the environment variables that cargo set for this process. `ring`'s build script
+/// depends on them, so inheriting them would rebuild most of the workspace, both in the nested build and when the
+/// benchmark run resumes.
 pub fn nested_build(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {

@@ -53,7 +53,8 @@ pub fn install() -> Option<PathBuf> {
     Some(PathBuf::from(program.trim()))
 }
 
-/// Installs axe-core if it is missing. The first call must precede the test's network namespace.
+/// Returns the source of axe-core, installing it if necessary. The first call must be made before the test enters its
+/// network namespace.
 pub fn axe_source() -> &'static str {
     static SOURCE: OnceLock<String> = OnceLock::new();
     SOURCE.get_or_init(|| {
@@ -78,7 +79,7 @@ pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let (sender, response) = (sender.clone(), response.clone());
-            // A browser opens spare connections that stay silent.
+            // Use a thread per connection, because browsers open speculative connections that never send a request.
             std::thread::spawn(move || {
                 let lines = BufReader::new(&stream).lines().map_while(Result::ok);
                 let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
@@ -194,7 +195,7 @@ impl Browser {
 
     /// Reloads the page, and waits for the new document.
     pub fn reload(&mut self) {
-        // Enables events for a `beforeunload` prompt, which `send_command` accepts.
+        // Enable page events, so that `send_command` can see and accept a `beforeunload` prompt.
         self.send_command("Page.enable", &json!({}));
         self.eval("window.isStale = true; location.reload()");
         eventually(DEADLINE, "the page has reloaded", || (self.eval("!window.isStale") == true).then_some(()));
@@ -306,7 +307,8 @@ impl Browser {
         self.eval(script);
     }
 
-    /// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone.
+    /// Disables echo cancellation, noise suppression and gain control, because the echo canceller may mistake the fake
+    /// microphone's beep for an echo of the phone's tone.
     pub fn disable_audio_processing(&mut self) {
         self.eval_in_every_document(
             "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);

@@ -127,7 +127,7 @@ impl CallLoad {
         self.connect(std::iter::once(unique_invite(pair, self.shared.options)));
     }
 
-    /// The caller of the oldest call hangs up.
+    /// Hangs up the oldest call from the caller's side.
     pub fn hang_up_oldest(&mut self) {
         let (answer, server) = self.calls.remove(0);
         let (to, _) = audio_stream(&answer.body).expect("the answer has an SDP");

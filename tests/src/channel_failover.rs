@@ -14,9 +14,10 @@ use crate::poll::{DEADLINE, eventually, poll_until};
 pub const MESSAGES: usize = 1_000;
 /// The number of senders.
 pub const CUSTOMERS: usize = 20;
-/// Messages between a kill and the restart, and again until the next kill. Each node is killed twice.
+/// The number of messages between killing a node and restarting it, and between the restart and the next kill. Each
+/// node is killed twice.
 const PHASE: usize = 80;
-/// Spreads the traffic, so that connectors take over while it lasts.
+/// Paces the messages, so that connector failover happens while traffic is still flowing.
 const SEND_INTERVAL: Duration = Duration::from_millis(40);
 
 /// The far end of a channel.
@@ -104,7 +105,7 @@ fn exchange_messages(nodes: &[Api], channel: &str, remote: &mut impl Remote, pha
             assert!(!(400..500).contains(&response.status), "{}", response.text);
             (response.status < 300).then_some(())
         });
-        // Without a pause, the kill finds this reply in flight.
+        // Skip the pause at the end of a phase, so that this reply is still in flight when the node is killed.
         match (n + 1) % PHASE {
             0 => phase_ended.send(()).expect("the test is running"),
             _ => std::thread::sleep(SEND_INTERVAL),

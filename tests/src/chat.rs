@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client};
 
-/// A visitor of the site's only chat. It does not deduplicate, so it shows what the server repeats.
+/// A visitor to the site's only web chat. It does not deduplicate messages, so tests can detect any that the server
+/// sends twice.
 pub struct Visitor {
     secret: String,
     socket: Option<WebSocket<TcpStream>>,

@@ -7,8 +7,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::unistd::Pid;
 
-/// Offsets only the wall clock, not measured durations. If the directory `CLOCK_LEAPS` has a file named after a
-/// process's PID, each byte in it moves that process ahead by another hour.
+/// The C source of the preloaded library, which offsets the wall clock but not measured durations. If the directory
+/// `CLOCK_LEAPS` contains a file named after a process's PID, each byte in that file advances the process's clock by
+/// another hour.
 const SOURCE: &str = r#"
 #define _GNU_SOURCE
 #include <stdio.h>

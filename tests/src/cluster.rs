@@ -82,8 +82,8 @@ impl Cluster {
         Self::start_with_binaries(&binaries::dir(), site, prepare)
     }
 
-    /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarts use the binaries under
-    /// test.
+    /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarted nodes still use the
+    /// binaries under test.
     pub fn start_with_binaries(
         bin_dir: &Path,
         site: &str,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::phone::{Call, Phone, Policy};
 use crate::poll::{DEADLINE, eventually};
 
-/// The interval between new calls: a tenth of the per-source rate limit.
+/// The interval between new calls, which keeps the call rate at a tenth of the per-source rate limit.
 const CALL_INTERVAL: Duration = Duration::from_millis(20);
 /// A leg counts as having audio if a packet arrived within this time.
 const AUDIO_TIMEOUT: Duration = Duration::from_millis(500);

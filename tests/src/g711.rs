@@ -28,7 +28,8 @@ pub fn decode(byte: u8) -> i16 {
     i16::try_from(signed).expect("the largest coded magnitude is 32124")
 }
 
-/// Decodes a payload. Load tests call this unoptimised for every packet, where iterators cost several times as much.
+/// Decodes a payload. It uses a plain loop because load tests call it for every packet in a debug build, where
+/// iterators are several times slower.
 pub fn decode_all(payload: &[u8]) -> Vec<i16> {
     static TABLE: LazyLock<Vec<i16>> = LazyLock::new(|| (0..=u8::MAX).map(decode).collect());
     let mut samples = vec![0; payload.len()];

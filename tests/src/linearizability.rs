@@ -28,7 +28,7 @@ pub struct Operation {
 /// Checks that the history is linearizable for a register that starts at `initial`.
 ///
 /// # Errors
-/// It is not. The message lists the operations around the first that cannot be linearized.
+/// If it is not linearizable. The message lists the operations around the first one that cannot be linearized.
 pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
     let mut sorted: Vec<&Operation> = operations.iter().collect();
     sorted.sort_by_key(|operation| operation.started);
@@ -104,7 +104,8 @@ impl Search<'_> {
         }
     }
 
-    /// The time by which the next operation must have started. `None` once all completed operations are linearized.
+    /// The earliest end time among the operations not yet linearized; the next one to be linearized must have started
+    /// by then. `None` once all completed operations are linearized.
     fn earliest_end(&self, done: &[bool]) -> Option<Instant> {
         let pending = self.operations.iter().zip(done).filter(|(_, done)| !**done);
         pending.filter_map(|(operation, _)| operation.ended).min()
@@ -170,7 +171,7 @@ mod tests {
             rows.push((10 * n + 26, 10 * n + 30, format!("r{n}")));
         }
         let rows: Vec<(u64, u64, &str)> = rows.iter().map(|(a, b, c)| (*a, *b, c.as_str())).collect();
-        // Each write overlaps the next two, and is read after its end and before theirs.
+        // Each write overlaps the next two writes. Its value is read after it ends and before they do.
         assert!(check("0", &history(&rows)).is_ok());
     }
 }

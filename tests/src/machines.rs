@@ -21,8 +21,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The command timeout, in seconds.
 const COMMAND_TIMEOUT_S: &str = "180";
 
-/// Flags that allow eBPF. The machine at `WITHOUT_BPF` lacks them, like many containers; the service must start there
-/// too.
+/// `systemd-nspawn` flags that allow eBPF. The machine whose last address octet is `WITHOUT_BPF` runs without them, as
+/// many containers do, to check that the service still starts.
 const BPF: [&str; 2] = ["--capability=CAP_BPF", "--system-call-filter=bpf"];
 const WITHOUT_BPF: u8 = 13;
 
@@ -73,8 +73,9 @@ impl Lan {
     pub fn start(&self, name: &str, image: &str, octet: u8) -> Machine {
         let namespace = namespace(name);
         connect(&namespace, name, octet).expect("the bridge exists");
-        // Without systemd on the host, nothing allocates a cgroup. Each machine still needs its own: if two share one,
-        // each removes cgroups in which the other is about to start a service, and that service fails.
+        // Without systemd on the host, no cgroup is allocated automatically, so create one per machine. If two machines
+        // shared a cgroup, each could remove a child cgroup in which the other is about to start a service, and that
+        // service would fail.
         let has_systemd = Path::new("/run/systemd/system").exists();
         let mut command = if has_systemd {
             Command::new("setpriv")
@@ -206,7 +207,8 @@ fn find_init_pid(container: &Child) -> Option<u32> {
     children.split_whitespace().next_back()?.parse().ok()
 }
 
-/// Uses the prefix of [`crate::netns_cluster`], which removes namespaces leaked by killed test processes.
+/// The name of a machine's network namespace. It uses the same prefix as [`crate::netns_cluster`], so that module's
+/// cleanup also removes it if a killed test process leaks it.
 fn namespace(name: &str) -> String {
     format!("strowger-apart-{}-{name}", std::process::id())
 }

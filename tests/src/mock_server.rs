@@ -1,4 +1,4 @@
-//! The plumbing of mock servers: a thread per connection, HTTP/1.1 framing and SMPP framing.
+//! Building blocks for mock servers: a thread-per-connection listener, HTTP/1.1 framing and SMPP framing.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};

@@ -102,7 +102,7 @@ impl NetnsCluster {
 
     /// A cluster that has no network and no node files yet.
     pub(crate) fn new(bin_dir: &Path, nodes: u8, address_of: fn(u8) -> IpAddr) -> Self {
-        // These clusters exist for network faults.
+        // These clusters are used to test network faults, so failure detection needs production timing.
         use_production_leases();
         Self {
             temp_dir: tempfile::tempdir().expect("temporary directory"),
@@ -222,7 +222,7 @@ impl NetnsCluster {
                 (ready.status == 200).then_some(())
             });
         }
-        // A node may learn late that it was declared down.
+        // Check again, because a node may only now have learnt that it was declared down.
         self.wait_for_addresses();
     }
 

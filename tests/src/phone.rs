@@ -66,12 +66,13 @@ impl Phone {
         self.core.lock().registrations
     }
 
-    /// `script` sees each incoming request first. If it returns a response, the phone sends that instead of its own.
+    /// Installs a handler that sees each incoming request first. If it returns a response, the phone sends that instead
+    /// of its default one.
     pub fn set_script(&self, script: impl FnMut(&Message) -> Option<Message> + Send + 'static) {
         self.core.lock().script = Some(Box::new(script));
     }
 
-    /// Hands this phone's RTP to a shared low-CPU sender thread.
+    /// Sends this phone's RTP from a shared, low-CPU thread.
     #[must_use]
     pub fn with_rtp_pump(self, pump: &RtpPump) -> Self {
         self.core.use_rtp_pump(pump);
@@ -277,7 +278,7 @@ impl Call {
         self.reinvite("sendrecv")
     }
 
-    /// Continues the call at the address of `phone`, as after a network change, without any signalling.
+    /// Moves the call to the address of `phone` without any signalling, as happens after a network change.
     #[must_use]
     pub fn roam_to(self, phone: &Phone) -> Self {
         phone.core.adopt(&self.core, &self.call_id);

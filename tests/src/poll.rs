@@ -31,7 +31,8 @@ pub fn poll_until<T>(timeout: Duration, mut probe: impl FnMut() -> Option<T>) ->
         if waited >= timeout {
             return None;
         }
-        // An expensive probe, such as a CLI call, would occupy a core throughout a long wait.
+        // Back off in proportion to the probe's cost. Otherwise an expensive probe, such as a CLI call, would occupy a
+        // core throughout a long wait.
         let backoff = (probe_started.elapsed() * 8).min(waited / 8).min(timeout - waited);
         std::thread::sleep(backoff.clamp(POLL_INTERVAL, POLL_INTERVAL_MAX));
     }

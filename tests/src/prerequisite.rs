@@ -1,13 +1,14 @@
-//! Tests whose prerequisite is missing, such as root or a browser.
+//! Skips tests whose prerequisite is missing, such as root privileges or a browser.
 
 use std::fmt::Display;
 use std::io::Write;
 
-/// Reports the running test as skipped; the caller then returns. The test harness counts it as passed, so the reason
-/// goes to the file `STROWGER_SKIPPED`, from which `packaging/dev/run_tests.py` corrects the totals.
+/// Reports the running test as skipped; the test should then return. The test harness counts it as passed, so the
+/// reason is appended to the file named by `STROWGER_SKIPPED`, which `packaging/dev/run_tests.py` uses to correct the
+/// totals.
 ///
 /// # Panics
-/// With `CI=true`.
+/// If `CI=true`, since no test may be skipped in CI.
 pub fn missing(what: impl Display) {
     let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
     assert!(!is_ci, "missing prerequisite, which CI=true does not skip: {what}");

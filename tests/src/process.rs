@@ -1,4 +1,4 @@
-//! The launcher: every daemon and helper program that a test starts in the background is a [`Process`].
+//! Starts and supervises the daemons and helper programs that tests run in the background, each as a [`Process`].
 
 use std::cell::Cell;
 use std::io::{BufRead, BufReader, Read};
@@ -17,8 +17,8 @@ thread_local! {
     static HAS_PRODUCTION_LEASES: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Nodes that this thread starts from now on detect silent peers as quickly as in production. Call it first in a test
-/// whose subject is failure detection. Otherwise debug builds stretch their leases, so that a starved node keeps its calls.
+/// Makes nodes that this thread starts from now on use production lease timeouts. Call it at the start of any test of
+/// failure detection. By default, debug builds use longer leases, so that a CPU-starved node does not lose its calls.
 pub fn use_production_leases() {
     HAS_PRODUCTION_LEASES.set(true);
 }
@@ -67,7 +67,7 @@ impl Process {
         self.wait_for_line(&ready, |line| line.starts_with(&ready).then_some(()));
     }
 
-    /// Its process id. `setpriv` and `ip netns exec` become the program that they start.
+    /// Its process ID. `setpriv` and `ip netns exec` exec the program, so this is the PID of the program itself.
     pub fn pid(&self) -> Pid {
         Pid::from_raw(self.child.id().cast_signed())
     }
@@ -133,12 +133,12 @@ pub(crate) fn wrap(wrapper: &[&str], command: &Command) -> Command {
     wrapped
 }
 
-/// Waits until [`has_exited`].
+/// Waits until [`has_exited`] is true for the process.
 pub(crate) fn wait_for_exit(pid: Pid) {
     eventually(DEADLINE, "the process is gone", || has_exited(pid).then_some(()));
 }
 
-/// True if a process has released everything: it has been reaped, or is a zombie whose last thread has exited.
+/// True once a process has released all its resources: it has been reaped, or is a zombie whose last thread has exited.
 pub fn has_exited(pid: Pid) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);

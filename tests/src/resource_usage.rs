@@ -8,8 +8,8 @@ pub fn cpu_ms(pid: impl Display) -> f64 {
     cpu_ms_if_running(pid, false).expect("the process is running")
 }
 
-/// The CPU time of all processes and kernel threads, in ms. Exited processes count through their parents. It is not
-/// derived from idle time, which some virtual machines only sample.
+/// The total CPU time of all processes and kernel threads, in ms. The time of exited processes is included in that of
+/// their parents. This avoids the idle time in `/proc/stat`, which is only sampled on some virtual machines.
 pub fn machine_cpu_ms() -> f64 {
     let all = std::fs::read_dir("/proc").expect("procfs is mounted").flatten();
     let pids = all.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());

@@ -105,8 +105,8 @@ impl Audio {
         Self::start_with(address, tone_hz, None)
     }
 
-    /// As [`Self::start`]. With a `pump`, that thread sends its own tone, and only the counters `sent`, `received`,
-    /// `corrupt` and `last` are maintained.
+    /// As [`Self::start`]. With a `pump`, the shared RTP thread sends a fixed tone instead of `tone_hz`, and only the
+    /// counters `sent`, `received`, `corrupt` and `last` are maintained.
     pub fn start_with(address: IpAddr, tone_hz: u32, pump: Option<&RtpPump>) -> Self {
         let socket = UdpSocket::bind((address, 0)).expect("a free port");
         let address = socket.local_addr().expect("bound");
@@ -304,7 +304,7 @@ struct Sender {
     ssrc: u32,
     dtmf: Option<(u8, u16, u32)>,
     encoder: G722Encoder,
-    /// The tone's payloads by their offset in a second, after which it repeats.
+    /// Cached PCMU payloads of the tone, keyed by sample offset within one second, since the tone repeats every second.
     pcmu: BTreeMap<u64, Vec<u8>>,
 }
 
@@ -349,7 +349,8 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
                 return;
             }
             if state.ended && state.remote.is_none() {
-                // Phones retain ended calls, and a thousand threads waking every 20 ms would use a whole core.
+                // Wake less often once the call has ended. Phones retain ended calls, and a thousand threads waking
+                // every 20 ms would use a whole core.
                 due = now + Duration::from_secs(2);
             }
             if let Some(packet) = next_packet(&mut sender, &mut state)

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 /// The playout delay. Packets delayed by up to this much still play on time.
 pub const JITTER_BUFFER: Duration = Duration::from_millis(60);
-/// How far a talkspurt's first timestamp may deviate from the previous talkspurt's timeline, since its packet may be
-/// late.
+/// How far a talkspurt's first timestamp may differ from the value predicted by its arrival time. Some tolerance is
+/// needed because that packet may have been delayed.
 const TALKSPURT_TOLERANCE: Duration = Duration::from_millis(250);
 
 /// An RTP packet with 8 kHz audio.
@@ -77,7 +77,7 @@ impl StreamStats {
         let (timestamp, at) = last.earliest;
         let since = duration(packet.timestamp.wrapping_sub(timestamp));
         if packet.marker {
-            // The last packet may have been late, so its arrival time is no reference.
+            // Compare against the least delayed packet, because the previous one may have arrived late.
             let is_on_time = since.abs_diff(now - at) <= TALKSPURT_TOLERANCE;
             let overlaps = jump >= 0x8000_0000;
             self.mistimed += u64::from(overlaps || !is_on_time);

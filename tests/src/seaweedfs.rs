@@ -133,7 +133,7 @@ impl Drop for SeaweedFs {
     fn drop(&mut self) {
         // It may have exited already.
         let _ = self.server.kill().and_then(|()| self.server.wait());
-        // Another user's server could not replace them.
+        // Remove the socket files, because a server run by another user could not replace them.
         for name in ["filer-grpc-18888", "master-grpc-19333", "s3-grpc-18333", "volume-grpc-18080"] {
             let _ = std::fs::remove_file(format!("/tmp/seaweedfs-{name}.sock"));
         }

@@ -116,7 +116,7 @@ impl Sipp {
 
     /// A value for `[name]` in the scenario. By default `contact` is SIPp's own address.
     pub fn key(mut self, name: &str, value: &str) -> Self {
-        // SIPp uses the first of two values.
+        // Remove any earlier value, because SIPp uses the first one if a key is given twice.
         self.keys.retain(|(key, _)| key != name);
         self.keys.push((name.to_owned(), value.to_owned()));
         self
@@ -295,8 +295,8 @@ fn read_counts(path: &Path) -> Option<Counts> {
     })
 }
 
-/// The keyword that answers a digest challenge. SIPp hex-decodes any password that starts with `0x`, as one in 1,024
-/// generated ones does, so it is always given in hex.
+/// The SIPp scenario keyword that answers a digest challenge. The password is always passed in hex, because SIPp
+/// hex-decodes any that starts with `0x`, as one in 1,024 generated passwords does.
 pub fn authentication(user: &str, password: &str) -> String {
     format!("[authentication username={user} password=0x{}]", hex::encode(password))
 }

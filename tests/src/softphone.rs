@@ -234,8 +234,8 @@ fn linphone_settings(config: &SoftphoneConfig<'_>) -> String {
         ),
         None => ("udp", "sip_port=-1\nsip_tcp_port=0\nsip_tls_port=0", String::new()),
     };
-    // With only loopback, linphone would consider itself offline and not register. With Opus, its recording would have
-    // a different sample rate.
+    // These settings override two defaults: linphone considers itself offline and does not register when only loopback
+    // exists, and Opus would give its recording a different sample rate.
     format!(
         "[sip]\nbind_address={address}\n{ports}\nuse_ipv6=0\n{encryption}\
          auto_net_state_mon=0\nregister_only_when_network_is_up=0\ndefault_proxy=0\n\

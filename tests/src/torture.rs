@@ -34,7 +34,7 @@ impl Case {
     }
 }
 
-/// All cases. Each has its own Call-ID and branch, unless that is its subject.
+/// All cases. Each has a unique Call-ID and branch, unless those fields are what it tests.
 pub fn cases() -> Vec<Case> {
     let drafts = [valid(), invalid(), unsupported(), ipv6()].concat();
     let finish =
@@ -169,7 +169,7 @@ fn invalid() -> Vec<Row> {
         ("unknown SIP version", Status(505), options().start("OPTIONS sip:desk@pbx.test SIP/3.1")),
         ("status code overflow", Malformed, response("4294967496 OK")),
         ("CSeq overflow in a response", Malformed, response("503 Later").set("CSeq", "CSeq: 99999999999999999999 INVITE")),
-        // These errors leave the meaning clear.
+        // These messages are invalid but unambiguous, so they are tolerated.
         ("Date in another time zone", Accepted, invite().with("Date: Tue, 03 Mar 2026 09:30:00 CET")),
         ("empty Contact parameters", Accepted, invite().set("Contact", "Contact: <sip:ana@198.51.100.7>;;;")),
         ("two Max-Forwards", Accepted, invite().with("Max-Forwards: 9")),

@@ -1,7 +1,8 @@
-//! Two buildings and a witness on routed subnets, with BGP and a separate carrier network.
+//! Failover tests across two sites (the north and south buildings) and a witness, on routed subnets with BGP and a
+//! separate carrier network.
 //!
-//! `tests/machines/two-sites.sh` builds the network. In every scenario, the north building's calls fail over to the
-//! south and then fail back.
+//! `tests/machines/two-sites.sh` builds the network. In every scenario, the north site's calls fail over to the south
+//! and then fail back.
 
 pub mod isolation;
 mod traffic;
@@ -37,11 +38,11 @@ pub enum Fault {
     LeaderPowerCut,
     /// It loses power while the south is the leader.
     FollowerPowerCut,
-    /// Its link to the south, the leader, is cut. Both still reach the witness and the routers.
+    /// The link between it and the south, which is the leader, is cut. Both still reach the witness and the routers.
     LinkCut,
-    /// Its daemon is killed, while its BIRD keeps announcing.
+    /// Its daemon is killed, while its BGP daemon (BIRD) keeps announcing routes.
     DaemonCrash,
-    /// Its daemon is stopped by SIGSTOP, while its BIRD keeps announcing.
+    /// Its daemon is suspended with SIGSTOP, while BIRD keeps announcing routes.
     DaemonHang,
     /// Its BIRD is killed, while its daemon stays in the cluster.
     BirdCrash,
@@ -195,7 +196,8 @@ impl TwoSites {
         self.await_routes(NORTH);
     }
 
-    /// Waits until both routers send the north's addresses to `holder`, and the south's to the south.
+    /// Waits until both routers route the north site's service addresses to `holder`, and the south site's to the
+    /// south.
     fn await_routes(&self, holder: u8) {
         for (building, holder) in [(NORTH, holder), (SOUTH, SOUTH)] {
             for (router, address) in [("router", office_address(building)), ("carrier", carrier_address(building))] {

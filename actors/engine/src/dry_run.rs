@@ -46,7 +46,7 @@ impl Engine {
         for table in self.tables() {
             table.discard_changes();
         }
-        // Only supervisors act on this list, and every call would scan it.
+        // Clear the abandoned caller list: only supervisors use it, and every call would have to scan it.
         if !self.state.abandoned_callers.is_empty() {
             self.state.abandoned_callers = Default::default();
         }

@@ -1,5 +1,5 @@
-//! The business logic of the replicated state machine. [`PbxMachine`] applies log entries, and each domain's module has
-//! its rules and its call `stages`.
+//! The business logic of the replicated state machine. [`PbxMachine`] applies log entries. Each domain has a module
+//! with its rules, and a `stages` submodule for its call stages.
 //!
 //! Nothing here touches a socket, a clock, a file or a random source. Time and IDs come from the log entry, so the same
 //! log yields the same state on every node, in tests and in the simulator.
@@ -45,8 +45,8 @@ use strowger_state::State;
 
 pub use self::machine::PbxMachine;
 
-/// The state plus the rules that mutate it. Rust allows no `impl State` in this crate, so the rules are methods of this
-/// wrapper, which dereferences to the state for queries.
+/// The state plus the rules that mutate it. `State` is defined in another crate and cannot have inherent methods here,
+/// so the rules are methods of this wrapper, which dereferences to the state for queries.
 #[derive(Debug, Default, RefCast)]
 #[repr(transparent)]
 pub struct Engine {

@@ -29,7 +29,8 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 use crate::panic_isolation::isolate;
 
-/// The source of [`Changes`]. The observer is notified only once the entry can no longer panic.
+/// The keys changed by a log entry, from which [`Changes`] is built. They are collected first so that the observer is
+/// notified only once the entry can no longer panic.
 struct ChangedKeys {
     calls: Vec<CallId>,
     closed: Vec<CallRow>,
@@ -60,7 +61,8 @@ impl ChangedKeys {
     }
 }
 
-/// An observer only reads and may be active on one node, so its panic must not affect the entry. The panic hook logs it.
+/// Resynchronises an observer with the state, ignoring any panic, which the panic hook logs. Observers are read-only
+/// and may run on a single node, so they must not affect the log entry.
 fn resynchronise(observer: &dyn Observer, state: &State) {
     let _ = catch_unwind(AssertUnwindSafe(|| observer.restored(state)));
 }
@@ -150,9 +152,11 @@ impl PbxMachine {
             Ok(applied) => return applied,
             Err(panic) => panic,
         };
-        // Node 0 marks a restore or recovery, whose erasures and holds would never be retried.
+        // Proposals from node 0 belong to a restore or recovery. They must not be quarantined, because their erasures
+        // and holds would never be retried.
         let is_bootstrap = batch.last().is_some_and(|proposal| proposal.request.node == 0);
-        // Below level 3, an older node may have applied this entry, and could not follow a quarantine.
+        // Quarantine requires feature level 3. Below it, a node on an older release may have applied this entry in
+        // full, and cannot skip quarantined steps.
         if self.roll_back(engine, rows) && engine.has_level(3) && !is_bootstrap {
             let mut is_dirty = false;
             let result = isolate(|trial| {
@@ -462,7 +466,8 @@ impl Engine {
             Ok(step) => step,
             Err(panics) => {
                 return match decoded {
-                    // These need no follow-up rules, and must fence a node on which those always panic.
+                    // Run hash checks even when quarantined. They need no follow-up rules, and must be able to fence a
+                    // node on which those rules always panic.
                     Ok(Some(command @ (Command::CompareHashes | Command::HashReport { .. }))) => {
                         self.execute(rows, command)
                     }
@@ -498,7 +503,7 @@ impl Engine {
         if self.assign_silent_guests() {
             self.assign_calls();
         }
-        // Calls are assigned first. A chat takes its agent out of their pools.
+        // Calls are assigned before conversations, because a chat takes its agent out of the call pools.
         for _ in 0..limits::CONVERSATION_ROUNDS {
             let reviewed = self.review_conversations(rows);
             if !self.route_conversations(rows) && !reviewed {
@@ -512,7 +517,7 @@ impl Engine {
         }
         self.enrich_callback_calls(rows);
         self.track_repeat_callers(rows);
-        // After the rules that may end calls.
+        // Must run after the rules that may end calls.
         self.record_contacts(rows);
         self.advance_tasks(rows);
         self.update_cdr_summaries(rows);
@@ -525,7 +530,7 @@ impl Engine {
         self.continue_undos(rows);
         self.dispatch_faxes(rows);
         self.finish_conversations(rows);
-        // After every rule that affects segmentation.
+        // Must run after every rule that affects segmentation.
         self.segment_dirty_customers(rows);
         self.emit_agent_states();
         self.complete_wrap_ups(rows);
@@ -676,7 +681,7 @@ impl Engine {
                     self.fire_deadline(deadline);
                     self.leave_step(step);
                 }
-                // Dropping it would end a periodic job for good.
+                // Reschedule a quarantined deadline, because dropping it would stop a periodic job permanently.
                 Err(panics) => self.state.set_deadline(panics.retry_at(), deadline),
             }
         }

@@ -12,7 +12,8 @@ use strowger_state::step::{BlockedCalls, Step};
 
 use crate::Engine;
 
-/// Reruns an entry without its culprits until it succeeds. Fails if it panics even with every step skipped.
+/// Reruns a log entry, skipping one more panicking step each time, until it succeeds. Fails if it panics even with
+/// every step skipped.
 pub(crate) fn isolate<T>(mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Trial)) -> thread::Result<T> {
     let mut culprits = Vec::new();
     loop {
@@ -21,7 +22,8 @@ pub(crate) fn isolate<T>(mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Tri
         if result.is_ok() || trial.steps.is_empty() {
             return result;
         }
-        // Steps share the follow-up rules of a tick and the final write. Blame the end of the shortest failing prefix.
+        // A panic outside any step comes from work that the steps share: a tick's follow-up rules, or the final write.
+        // Bisect for the shortest failing prefix of steps, and blame its last step.
         let (mut passing, mut failing) = (0, trial.steps.len());
         while !trial.is_in_step && failing - passing > 1 {
             let middle = usize::midpoint(passing, failing);
@@ -71,7 +73,8 @@ impl Engine {
         }
     }
 
-    /// Quarantines this entry's culprits. Returns the calls to tear down, each with whether a hangup was tried before.
+    /// Quarantines the steps that panicked in this entry. Returns the calls to tear down, each with a flag that is set
+    /// if an earlier hangup has already been tried.
     pub(crate) fn quarantine_culprits(&mut self) -> Vec<(CallId, bool)> {
         let mut stuck = Vec::new();
         let Some(trial) = &self.state.isolation.trial else {
@@ -94,7 +97,7 @@ impl Engine {
         stuck
     }
 
-    /// An emergency call is spared while its node still relays the audio.
+    /// The calls that a quarantined step blocks. An emergency call is excluded while its node still relays the audio.
     fn blocked_calls(&self, blocked: BlockedCalls) -> impl Iterator<Item = CallId> {
         let calls = self.state.calls.values().filter(move |call| match blocked {
             BlockedCalls::Node(node) => call.owner == node,

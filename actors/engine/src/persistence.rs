@@ -21,7 +21,7 @@ use crate::Engine;
 const COMPARE_KEY: &[u8] = b"compare";
 
 impl Engine {
-    /// Writes what the entry touched and returns the wake-ups.
+    /// Writes the rows that the log entry changed, and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let expired = if self.state.batch.prune {
             // Non-short-circuiting `|`: every sweep must run.

@@ -1,8 +1,9 @@
 //! Attribution: the queues, campaign, client and agents to which an interaction belongs.
 //!
-//! Live calls, CDRs, recordings and conversations all convert to one borrowed view, [`Attribution`]. It reads only the
-//! row, so a later site change cannot hand history to another queue or client. `apply` uses it at sealed feature
-//! levels too: a new rule must depend on a field that those levels leave unset.
+//! Live calls, CDRs, recordings and conversations all convert to one borrowed view, [`Attribution`]. It is derived only
+//! from the row, so a later site change cannot reassign past interactions to another queue or client. `apply` also uses
+//! it at sealed feature levels, whose behaviour must not change, so any new rule must depend on a field that those
+//! levels leave unset.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +28,8 @@ pub struct Attribution<'r> {
     /// The campaign's queue, which the call belongs to without entering it.
     pub campaign_queue: Option<&'r QueueName>,
     pub last_queue: Option<&'r QueueName>,
-    /// A queue that was reached but handled nothing, as behind an outage notice.
+    /// A queue to which the call was routed but which did not handle it, for example because an outage notice was
+    /// played instead.
     pub reached_queue: Option<&'r QueueName>,
     listed_queues: Option<&'r BTreeSet<QueueName>>,
     placed_by: Option<&'r AgentId>,
@@ -52,7 +54,8 @@ impl<'r> Attribution<'r> {
         self.queues().any(|queue| queue.as_str() == name)
     }
 
-    /// The queues that handled it, excluding those it left by overflow. They determine who may access its audio.
+    /// The queues that handled the interaction, excluding those that it left by overflow. They determine who may access
+    /// its audio.
     pub fn handling_queues(self) -> impl Iterator<Item = &'r QueueName> {
         self.inbound_queues().chain(self.campaign_queue)
     }
@@ -67,7 +70,8 @@ impl<'r> Attribution<'r> {
         all.filter(|queue| !queue.as_str().is_empty())
     }
 
-    /// The queues to which it was routed. Only these count for service levels, or make it shared between clients.
+    /// The queues to which the interaction was routed. Only these count for service levels, and for deciding whether it
+    /// is shared between clients.
     pub fn routed_queues(self) -> impl Iterator<Item = &'r QueueName> {
         let exited = self.exits.iter().map(|exit| &exit.queue);
         self.inbound_queues().chain(exited).chain(self.reached_queue)
@@ -78,7 +82,8 @@ impl<'r> Attribution<'r> {
         self.routed_queues().any(|queue| site.client_of_queue(queue) != self.client)
     }
 
-    /// The client for which the part in `queue` is handled.
+    /// The client for the part of the interaction handled in `queue`: the queue's owner, or else the interaction's own
+    /// client.
     pub fn client_in(self, site: &'r Site, queue: Option<&QueueName>) -> Option<&'r ClientName> {
         queue.and_then(|queue| site.client_of_queue(queue)).or(self.client)
     }
@@ -93,7 +98,8 @@ impl<'r> Attribution<'r> {
         self.agents().any(|agent| agent.as_str() == id)
     }
 
-    /// The queue for which an agent last handled a call. A receiver works for the transferor's queue.
+    /// The queue on whose behalf an agent last handled the call. An agent who received the call by transfer is
+    /// attributed to the transferor's queue.
     pub fn queue_of(self, agent: &AgentId) -> Option<&'r QueueName> {
         let answers = self.answers().rev();
         let mut earlier = answers.skip_while(|answer| answer.agent.as_ref() != Some(agent));
@@ -106,7 +112,7 @@ impl<'r> Attribution<'r> {
             || self.answers().any(|answer| answer.agent.as_ref() == Some(agent) && answer.at < at)
     }
 
-    /// The agents that the row references outside its counted events.
+    /// The agents named directly in the row, as opposed to those found in its statistics events.
     pub(crate) fn primary_agents(self) -> impl Iterator<Item = &'r AgentId> {
         let earlier = self.transferred_periods().filter_map(|period| period.agent.as_ref());
         let listed = self.listed_agents.into_iter().flatten();

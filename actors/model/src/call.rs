@@ -281,7 +281,7 @@ pub struct LegRow {
     /// The recording policy of the route or ring group that led to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-    /// The end of the grace period, from the loss of its dialog until its phone answers a new one.
+    /// The recovery deadline. It is set when the leg's dialog is lost, and cleared when the phone answers a new INVITE.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recovery_until: Option<TimeMs>,
     /// The epoch of its INVITE, if it kept ringing across a failover.
@@ -362,7 +362,8 @@ pub struct CallRow {
     pub owner: NodeId,
     /// It was taken over from another node, or from an earlier incarnation of this one.
     pub moved: bool,
-    /// When the first owner received the INVITE, by its wall clock, until an owner confirms that it was not rejected.
+    /// The wall-clock time at which the first owner received the INVITE. Cleared once an owner confirms that the INVITE
+    /// was not rejected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed_since: Option<TimeMs>,
     pub from: Caller,
@@ -376,8 +377,8 @@ pub struct CallRow {
     pub preferred: Option<AgentId>,
     /// The callback that this call attempts, identified by its requesting call.
     pub callback: Option<CallId>,
-    /// The callback's attempt number; 0 for other calls. It is also 0 until the customer is dialled, and such a
-    /// callback call leaves no CDR.
+    /// The callback's attempt number; 0 for other calls. It stays 0 until the customer is dialled, and a callback call
+    /// that ends before then produces no CDR.
     pub attempt: u32,
     /// When it arrived.
     pub started_at: TimeMs,
@@ -569,7 +570,7 @@ impl CallRow {
         self.connected_legs().filter(move |other| is_connected && other.id != leg)
     }
 
-    /// The agent's leg that is due a whisper announcement, and the announcement.
+    /// The pending whisper announcement, with the agent's leg on which to play it.
     pub fn pending_whisper(&self) -> Option<(LegId, BlobId)> {
         let agent = match &self.stage {
             Stage::Bridged(Bridged { far }) => *far,
@@ -666,7 +667,8 @@ impl CallRow {
     pub fn was_originated(&self) -> bool {
         let caller = self.caller().filter(|_| self.callback.is_none());
         let is_originated = caller.is_some_and(|caller| {
-            // An agent who requests a preview by feature code is answered before the dialling too.
+            // When an agent requests a preview call by feature code, the agent's leg is also answered before the
+            // customer is dialled.
             caller.target.is_some() || self.task.is_some() && caller.answered_at.is_some()
         });
         is_originated && self.transfers.is_empty() && self.exits.is_empty()

@@ -17,7 +17,7 @@ pub(crate) fn shrink<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K, change: impl 
     }
 }
 
-/// Removes a member from the set under `key`, and the set with its last member.
+/// Removes a member from the set under `key`, and removes the set itself if that leaves it empty.
 pub fn remove_member<K: Ord, T: Ord>(map: &mut BTreeMap<K, BTreeSet<T>>, key: &K, member: &T) {
     shrink(map, key, |members| {
         members.remove(member);

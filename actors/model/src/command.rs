@@ -89,11 +89,11 @@ pub enum Command {
         incarnation: u64,
     },
     SiteApply(SiteApply),
-    /// A phone adds, refreshes, queries or removes its bindings. Observation.
+    /// A phone adds, refreshes, queries or removes its bindings.
     Register(Register),
-    /// A new INVITE was admitted. Decision of the address holder.
+    /// A new INVITE was admitted. Proposed by the node that holds the service address.
     CallArrived(CallArrived),
-    /// Leg events that the call's owner observed. Observation, merged by leg.
+    /// Leg events that the call's owner observed, which are merged into the state of each leg.
     CallObserved {
         call: CallId,
         /// The epoch of the observing owner. From a previous owner, only those that [`Observation::outlives_owner`]
@@ -115,14 +115,14 @@ pub enum Command {
         tenant: TenantId,
         change: CrmChange,
     },
-    /// Orphaned legs have received their final responses. Observation.
+    /// Orphaned legs have received their final responses.
     Released {
         legs: Vec<LegId>,
     },
     /// Requests the state hash of every node. Proposed by the leader.
     #[serde(rename = "Compare")]
     CompareHashes,
-    /// A node's state hash for a comparison. Observation.
+    /// A node reports its state hash for a comparison.
     #[serde(rename = "HashTold")]
     HashReport {
         node: NodeId,
@@ -132,7 +132,7 @@ pub enum Command {
         /// Its hash before that entry.
         hash: [u8; 16],
     },
-    /// A phone became reachable or unreachable. Observation, committed only on change.
+    /// A phone became reachable or unreachable. Committed only when its status changes.
     #[serde(rename = "PhoneSeen")]
     PhoneStatus(PhoneProbeResult),
     /// Extends the precomputed opening hours. Proposed by the leader; rejected if the site has changed since they were
@@ -150,7 +150,7 @@ pub enum Command {
     Restored,
     /// Holds outbound work after a restore, or releases it.
     RestoreHold(crate::operations::restore_hold::RestoreHoldChange),
-    /// The assigned holder cannot acquire a service address. Observation.
+    /// The assigned holder cannot acquire a service address.
     AddressBarred {
         node: NodeId,
         incarnation: u64,
@@ -172,7 +172,7 @@ pub enum Command {
         /// The observations, in order.
         observations: Vec<DelayedObservation>,
     },
-    /// A node's local alarms. Observation, committed only on change.
+    /// A node reports its local alarms. Committed only when they change.
     #[serde(rename = "Conditions")]
     NodeAlarms {
         node: NodeId,
@@ -181,17 +181,17 @@ pub enum Command {
         #[serde(rename = "conditions")]
         alarms: Vec<NodeAlarm>,
     },
-    /// A trunk destination became reachable or unreachable. Observation, committed only on change.
+    /// A trunk destination became reachable or unreachable. Committed only when its status changes.
     #[serde(rename = "DestinationSeen")]
     DestinationStatus(DestinationProbeResult),
-    /// A barred node can hold the service address again. Observation.
+    /// A barred node can hold the service address again.
     #[serde(rename = "AddressFree")]
     AddressUnbarred {
         node: NodeId,
         incarnation: u64,
         address: IpAddr,
     },
-    /// A node reports its networks and disk space. Observation, committed only on change.
+    /// A node reports its networks and disk space. Committed only when they change.
     #[serde(rename = "HostTold")]
     HostStatus {
         node: NodeId,
@@ -202,14 +202,14 @@ pub enum Command {
     /// may be restored.
     #[serde(rename = "SiteReturned")]
     SiteRevert(SiteApply),
-    /// A summary of failed logins. Observation, at most one every few seconds.
+    /// A summary of failed logins, proposed at most once every few seconds.
     LoginsFailed {
         /// The node that received them.
         node: NodeId,
         /// By source, at most [`crate::limits::FAILED_LOGINS_REPORTED`].
         failed: Vec<FailedLogins>,
     },
-    /// The state of our registration with a carrier. Observation, committed only on change.
+    /// The state of our registration with a carrier. Committed only when it changes.
     #[serde(rename = "RegistrarSeen")]
     RegistrarStatus(RegistrarReport),
     /// A command submitted through the API, with its author.
@@ -264,7 +264,7 @@ pub enum Command {
     },
     /// A phone creates, refreshes or ends a subscription to an extension's state.
     Subscribe(Subscribe),
-    /// A phone no longer recognises its subscription, or does not respond. Observation.
+    /// A phone no longer recognises its subscription, or does not respond.
     SubscriptionLost {
         tenant: TenantId,
         /// The subscriber's extension.
@@ -291,7 +291,7 @@ pub enum Command {
     RecordingKeys {
         keys: Vec<SealedKey>,
     },
-    /// A node has stored complete replicas of recordings, or found a replica damaged. Observation.
+    /// A node has stored complete replicas of recordings, or found a replica damaged.
     RecordingCopies {
         node: NodeId,
         copies: Vec<AudioReplica>,
@@ -305,7 +305,7 @@ pub enum Command {
     /// Advances the cursor of a cluster-wide job.
     #[serde(rename = "Progress")]
     JobProgress(JobCursor),
-    /// A node has detected password guessing or account scanning. Observation, at most two per second.
+    /// A node has detected password guessing or account scanning. Proposed at most twice per second.
     Suspects {
         node: NodeId,
         /// The sources, at most [`crate::limits::SUSPECTS_PER_COMMAND`].
@@ -352,14 +352,14 @@ pub enum Command {
     /// Stores or deletes a secret that changes independently of the site: the public certificate, or OAuth tokens.
     SecretSet {
         tenant: TenantId,
-        /// Its name, which contains a space so that it is no extension's.
+        /// The secret's name. It contains a space, so that it cannot collide with an extension number.
         name: crate::ids::Extension,
         /// The sealed value; `None` deletes it.
         sealed: Option<Vec<u8>>,
     },
     DeadLetters(DeadLetterChange),
     Jobs(QueueId, JobChange),
-    /// Cluster-wide alarms were raised, and then these were cleared.
+    /// Raises cluster-wide alarms, and then clears those in `cleared`.
     Alarms {
         node: NodeId,
         /// New alarms, and those whose severity has changed.
@@ -385,8 +385,8 @@ pub enum Command {
         tenant: TenantId,
         extension: crate::ids::Extension,
         sealed: Vec<u8>,
-        /// The old one, sealed as that of site version 0: no rollback restores it, and a phone that still uses it
-        /// is not banned for guessing.
+        /// The previous password, encrypted and stored under site version 0. That way no rollback restores it, and a
+        /// phone that still uses it is not banned for password guessing.
         former: Option<Vec<u8>>,
     },
     /// Discards a voicemail PIN that was set by phone, and lifts the box's lockout.
@@ -462,7 +462,7 @@ pub struct FailedLogins {
     pub count: u64,
 }
 
-/// Changes to customers, records and cases. Decisions.
+/// Changes to customers, records and cases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CrmChange {
     /// Creates a customer, or replaces its profile.
@@ -666,8 +666,8 @@ pub struct CallArrived {
     /// Call data from a trunk's INVITE. Needs feature level 2.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
-    /// The caller is unauthenticated, and neither on a trusted network nor on the node's own host. Other callers get
-    /// agents first until its media arrives.
+    /// The caller is unauthenticated, and neither on a trusted network nor on the node's own host. Until media arrives
+    /// from this caller, other callers are offered to agents first.
     #[serde(rename = "is_stranger", default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_guest: bool,
     /// A guest's source address, if its concurrent calls are limited.

@@ -1,4 +1,4 @@
-//! The deadlines that a tick can expire.
+//! The state machine's timers. A `Tick` command fires those that are due.
 
 use std::net::IpAddr;
 

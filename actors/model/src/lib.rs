@@ -1,7 +1,7 @@
-//! The data of the replicated state machine: rows, [commands](command), [ids] and the validated [site].
+//! The data model of the replicated state machine: rows, [commands](command), [ids] and the validated [site].
 //!
-//! Each domain has a module of the same name as in `strowger-state` and `strowger-engine`. Functions here operate on
-//! rows, never on the whole state. They use no I/O, clock or randomness.
+//! Each domain has a module here, and one of the same name in `strowger-state` and `strowger-engine`. Functions in this
+//! crate operate on rows, never on the whole state. They use no I/O, clock or randomness.
 
 pub mod acd;
 pub mod attribution;

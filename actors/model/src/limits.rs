@@ -36,7 +36,7 @@ pub const TRAINING_CALL_MS: u64 = 3_600_000;
 /// How long settings, tokens and callbacks of removed site objects are retained for a rollback.
 pub const REMOVED_RETENTION_MS: u64 = 30 * DAY_MS;
 
-/// Time by which a new holder has reported any failure to bind a service address, ms.
+/// The time within which a new holder reports any failure to bind a service address, ms.
 pub const ADDRESS_SETTLED_MS: u64 = 10_000;
 
 /// Deadlines expired per `Tick`. The rest wait for the next one, so that a burst cannot stall call control.
@@ -49,8 +49,8 @@ pub const ASSIGN_ROUNDS: usize = 256;
 /// Delay before a tick resumes deferred assignment, ms.
 pub const ASSIGN_RETRY_MS: u64 = 250;
 
-/// Slack for a tick that only removes deadlines of ended calls, ms. Every call leaves some behind; without batching,
-/// each would cost its own log entry.
+/// How long a tick may be delayed if it would only remove the deadlines of ended calls, ms. Every call leaves some
+/// behind, and without batching each would cost its own log entry.
 pub const TICK_SLACK_MS: u64 = 250;
 
 /// Replies cached per proposer. An older retry is rejected as stale; a proposer has far fewer requests in flight.
@@ -63,8 +63,8 @@ pub const FAILED_LOGINS_REPORTED: usize = 16;
 /// Response timeout of a trunk destination, ms. By then the INVITE has been sent four times, and every other
 /// destination has been tried.
 pub const TRUNK_TIMEOUT_MS: u64 = 5_000;
-/// The shortest response timeout of an INVITE that is retransmitted after a failover. A carrier that has answered may
-/// absorb it, and repeats its 200 only every T2 (4 s).
+/// The minimum response timeout of an INVITE that is retransmitted after a failover. A carrier that has already
+/// answered may ignore the retransmission, and repeats its 200 OK only every T2 (4 s).
 pub const CONTINUED_INVITE_MS: u64 = 5_000;
 
 /// Response timeout of a destination known to be down, which is only tried as a last resort, ms.
@@ -155,10 +155,10 @@ pub const EMERGENCY_RETRY_MS: u64 = 1_000;
 /// waits, instead of one per second.
 pub const EMERGENCY_RETRY_MAX_MS: u64 = 10_000;
 
-/// Live emergency calls per extension, cluster-wide, that may pre-empt other calls and use the last media ports.
-/// Further ones are still dialled, but on a full trunk the far end decides, and until answered they yield to other
-/// extensions' emergency calls. A person makes one, or two while the first is clearing; more suggest a stolen password,
-/// a script or a multi-line gateway.
+/// Concurrent emergency calls per extension, cluster-wide, that may pre-empt other calls and use the last media ports.
+/// Further ones are still dialled, but on a full trunk it is up to the carrier to accept them, and until answered they
+/// yield to other extensions' emergency calls. A person makes one such call, or two while the first is clearing; more
+/// suggest a stolen password, a script or a multi-line gateway.
 pub const EMERGENCY_CALLS: usize = 3;
 
 /// Concurrent outbound emergency calls per extension; a further one rings until one of them ends. Sized for a gateway
@@ -173,7 +173,8 @@ pub const EMERGENCY_PREEMPTIONS: u32 = 5;
 /// emergency service's caller ID is unknown.
 pub const EMERGENCY_CALLBACK_WINDOW_MS: u64 = 3_600_000;
 
-/// How long an emergency call waits for a pre-empted call's channel, ms. After that the far end decides.
+/// How long an emergency call waits for a pre-empted call to release its channel, ms. After that it is dialled anyway,
+/// and the carrier decides whether to accept it.
 pub const EMERGENCY_WAIT_MS: u64 = 1_000;
 
 /// Window over which an extension's trunk usage is counted, ms. Anomalies stay visible for the same time.
@@ -455,7 +456,8 @@ pub const TYPE_AHEAD_DIGITS: usize = 32;
 /// IVR steps executed per caller in one command before the call is ended. No validated site comes close.
 pub const SCRIPT_STEPS: usize = 1_000;
 
-/// Times one log entry may route a call to a menu or flow. Beyond this the call is looping and is ended.
+/// How many times one log entry may route a call to a menu or flow. Beyond this the call is considered to be looping,
+/// and is ended.
 pub const SCRIPTS_PER_ENTRY: u32 = 8;
 
 /// IVR prompts per call. Beyond this the DTMF is probably automated, and the call is ended.
@@ -555,7 +557,8 @@ pub const VOICEMAIL_RETENTION_DAYS: u32 = 30;
 /// Maximum duration of a voicemail message, ms. Recording then stops, and the message is saved.
 pub const MESSAGE_MS_MAX: u64 = 300_000;
 
-/// The shortest greeting, and the shortest message below level 3, which has no silence check.
+/// The minimum length of a greeting. Below feature level 3, which does not check messages for silence, it is also the
+/// minimum length of a message.
 pub const MESSAGE_MS_MIN: u64 = 2_000;
 
 /// The shortest message that is checked for speech. Anything shorter cannot hold a word.
@@ -706,9 +709,9 @@ pub const BANNED_PREFIXES: (u8, u8) = (8, 19);
 /// Maximum length of a manual ban's reason.
 pub const BAN_REASON_BYTES: usize = 200;
 
-/// How long the other nodes refuse to authenticate an account for a source that brute-forced it, ms. The detecting node
-/// disregards those failures for the same time. A source that tried many accounts gets few authentication attempts on
-/// any node for this long, and is then throttled for the rest of [`BAN_MS`].
+/// How long the other nodes refuse to authenticate an account from a source that brute-forced it, ms. The node that
+/// detected the attack disregards those failures for the same time. A source that tried many accounts is limited to a
+/// few authentication attempts on every node for this long, and is then throttled for the rest of [`BAN_MS`].
 pub const BAN_ACCOUNT_MS: u64 = 150_000;
 
 /// Suspect sources that a node reports per command; the rest follow in the next one.
@@ -738,7 +741,7 @@ pub const QUARANTINE_MS_MIN: u64 = 1_000;
 /// The longest backoff. Each panic stalls `apply` while the state is reloaded.
 pub const QUARANTINE_MS_MAX: u64 = 60_000;
 
-/// A subject's panic count starts again after this long without one.
+/// A subject's panic count is reset after this long without a panic.
 pub const QUARANTINE_RESET_MS: u64 = 300_000;
 
 /// Quarantined subjects per kind of command or deadline. Beyond it, the oldest is released.
@@ -747,5 +750,6 @@ pub const QUARANTINE_SUBJECTS_MAX: usize = 64;
 /// Panics after which a subject's calls are hung up. A node that panics alone is fenced well before that.
 pub const QUARANTINE_TEARDOWN_PANICS: u32 = 3;
 
-/// Panics of one kind in one entry, after which the entry skips that kind. This bounds its reloads.
+/// Panics allowed per kind of command or deadline in one log entry, after which the entry skips that kind. This bounds
+/// the number of state reloads per entry.
 pub const QUARANTINE_PANICS_PER_ENTRY: usize = 3;

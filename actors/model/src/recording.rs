@@ -56,7 +56,7 @@ pub struct Recording {
     /// The queues whose calls it contains.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
-    /// The rule of an earlier route or ring group, or one that a party brought from another call.
+    /// A recording rule inherited from an earlier route or ring group, or from another call that a party came from.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub inherited: Option<RecordRule>,
     /// Set in a conference room that may be recorded.
@@ -69,7 +69,7 @@ pub struct Recording {
 pub struct RoomRecording {
     pub name: String,
     pub earlier: Option<RecordingId>,
-    /// Since when each participant has been able to hear the notice.
+    /// For each participant, the time from which they could hear the recording notice.
     pub notified: BTreeMap<LegId, TimeMs>,
 }
 
@@ -137,7 +137,7 @@ pub struct RecordingRow {
     /// All queues whose calls it contains.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
-    /// The entry of `queues` that the call belongs to only through its campaign.
+    /// The queue in `queues` that the call never entered, and belongs to only through its campaign.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub campaign_queue: Option<QueueName>,
     /// The agents who took part.
@@ -217,7 +217,7 @@ impl RecordingRow {
         }
     }
 
-    /// Its duration if it is a recorded IVR answer, which counts against their storage quota, ms.
+    /// The duration in ms that counts against the storage quota for recorded IVR answers; 0 for any other recording.
     pub fn spoken_ms(&self) -> u64 {
         let ended_at = self.ended_at.filter(|_| self.variable.is_some());
         ended_at.map_or(0, |end| end.since(self.started_at))
@@ -289,7 +289,8 @@ impl CallRow {
     }
 
     /// The recording notice to play to this leg instead of `audio`, if any. A queued caller hears it while waiting. In
-    /// a conversation it plays to each party that has not been notified, and to any party left with no notified peer.
+    /// a conversation, it plays to each party that has not heard it yet, and also to a party whose peers are all still
+    /// hearing it.
     pub(crate) fn recording_notice_for(&self, leg: &LegRow, audio: &Audio, observed: &CallObserved) -> Option<BlobId> {
         let is_off = self.recording.is_refused || self.recording.is_ended;
         let notice = self.recording.notice.filter(|_| !is_off)?;
@@ -307,7 +308,7 @@ impl CallRow {
         should_play.then_some(notice.audio)
     }
 
-    /// The latest time from which this leg has been able to hear the notice.
+    /// The time by which the recording notice had certainly become audible on this leg.
     pub fn notice_audible_since(&self, leg: LegId) -> Option<TimeMs> {
         let notice = self.recording.notice?;
         if let Some(room) = &self.recording.room {

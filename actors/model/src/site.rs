@@ -461,7 +461,7 @@ pub struct AgentSpec {
     /// Signed in as soon as the site is applied.
     pub signed_in: bool,
     /// OPTIONS ping interval, s; 0 = off.
-    // Detects two consecutive timeouts within 8 s.
+    // With the default, two consecutive timeouts are detected within 8 s.
     #[default(4)]
     pub qualify_s: u32,
     /// Requests auto-answer for queue calls.
@@ -523,7 +523,7 @@ pub struct SharedContact {
 /// A phone model with a custom template.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneModel {
-    /// The built-in model whose file names it uses.
+    /// The built-in model whose configuration file names this model uses.
     pub like: String,
     pub template: BlobId,
 }
@@ -571,13 +571,13 @@ pub struct Site {
     /// How calls fail over when a service address moves to another node.
     #[serde(rename = "takeover")]
     pub failover: FailoverMode,
-    /// Service addresses in these networks are routed.
+    /// Service addresses in these networks move between nodes by a routing protocol or hook.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub routed_networks: Vec<ipnet::IpNet>,
     /// The zone to which a service address fails back.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub preferred_zones: BTreeMap<IpAddr, String>,
-    /// The hold-down before a failback, if not the default.
+    /// The hold-down time before a failback, if not the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failback_ms: Option<u64>,
     /// Declared networks by name. Without any, they are inferred from the hosts' subnets.
@@ -666,7 +666,7 @@ pub struct Site {
     pub menus: BTreeMap<MenuName, MenuSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub flows: BTreeMap<FlowName, FlowSpec>,
-    /// The TTS voice; `None` selects one from each text's characters.
+    /// The TTS voice; `None` selects a voice for each text based on the characters that it contains.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub voice: Option<String>,
     /// Synthesised audio, keyed by a hash of the voice and text, so that unchanged texts are not synthesised again.

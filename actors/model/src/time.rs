@@ -68,9 +68,10 @@ impl TimeShift {
         TimeMs(at.0.saturating_add_signed(self.by_ms))
     }
 
-    /// A copy with every instant moved. Serde visits them, so a new stage or field cannot be forgotten.
+    /// A copy of the row with every [`TimeMs`] shifted. The shift is applied during serialisation, so a newly added
+    /// field cannot be missed.
     pub fn row<R: Serialize + DeserializeOwned>(self, row: &R) -> R {
-        /// Also resets the shift when `apply` unwinds.
+        /// A guard that clears the shift, even if serialisation panics.
         struct Reset;
         impl Drop for Reset {
             fn drop(&mut self) {

@@ -71,7 +71,7 @@ impl Actor for CallActor {
         // Unlike other actors, this one holds state that is in no row yet: queued leg events and uncommitted
         // observations. So it restarts in place, and loses only the message that caused the panic.
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(&myself, message, state))) {
-            // A fresh history: one broken call does not make the node unhealthy.
+            // Use a fresh crash history, so that one broken call does not mark the node as unhealthy.
             let backoff = Crashes::default().record("call-actor");
             let restarts = *self.restarts.lock().entry(state.call).and_modify(|count| *count += 1).or_insert(1);
             if restarts > limits::CALL_RESTARTS_MAX {

@@ -1,7 +1,8 @@
-//! Keeps a failover from reviving a rejected call.
+//! Prevents a failover from reviving a rejected call.
 //!
-//! A node rejects an INVITE whose commit times out, and may fail before it can withdraw the call. The row alone cannot
-//! tell that call from one that rings, so an owner confirms each call that it has accepted.
+//! A node rejects an INVITE whose commit times out, and may then fail before it can withdraw the call. From the row
+//! alone, such a call is indistinguishable from one that is ringing, so the owner node confirms each call that it has
+//! accepted.
 
 use ractor::ActorRef;
 use strowger_model::call::reconcile::LegPhase;
@@ -24,7 +25,8 @@ pub(super) enum Admission {
 }
 
 impl CallState {
-    /// Confirms a call that keeps ringing. A committed answer confirms it too.
+    /// Confirms the admission of a call that is still ringing after a short delay. An answered call needs no
+    /// confirmation, since its committed answer serves as one.
     pub(super) fn confirm_admission(&mut self, row: Option<&CallRow>, myself: &ActorRef<CallMessage>) {
         let Some((row, (caller, _))) = row.zip(row.and_then(unconfirmed_caller)) else {
             return;
@@ -71,14 +73,16 @@ impl CallState {
         if up_since >= Some(row.started_at) {
             return true;
         }
-        // Log time misses the wait before the entry was appended, and the two nodes' clocks may disagree.
+        // Use the larger of two estimates: log time omits the wait before the entry was appended, and the two nodes'
+        // wall clocks may disagree.
         let by_log = now.since(row.started_at);
         let by_clock = self.context.legs.wall_clock().0.abs_diff(received_at.0);
         by_log.max(by_clock) >= limits::EARLIEST_REJECTION_MS
     }
 }
 
-/// Emergency calls are exempt: dialling one twice is better than dropping it.
+/// The caller's leg and the time its INVITE was received, if the call's admission is unconfirmed. Emergency calls are
+/// exempt: dialling one twice is better than dropping it.
 fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
     let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
     let caller = row.caller().filter(|leg| leg.observed == ObservedLegState::Fresh)?;

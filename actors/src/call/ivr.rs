@@ -265,7 +265,7 @@ impl CallState {
         if let Some(input) = input {
             return self.submit_input(input, myself);
         }
-        // Other digits do not restart the timeout, or a caller could stay forever.
+        // Only digits that extend the answer restart the timeout; otherwise a caller could stay in the menu forever.
         let digit_count = self.ivr_input.collector.digit_count();
         if digit_count > self.ivr_input.digit_count {
             self.ivr_input.digit_count = digit_count;
@@ -290,7 +290,7 @@ impl CallState {
         let active = self.ivr_input.active.filter(|_| should_commit);
         let digits = match self.expected_input() {
             Some(ExpectedInput::Digits(max_digits)) => Some(self.ivr_input.collector.digits(max_digits)),
-            // Anything but the start of an extension may be type-ahead for a PIN.
+            // Commit only digits that are a prefix of an extension, since anything else may be a PIN typed ahead.
             Some(ExpectedInput::DirectDial(dial)) => {
                 Some(self.ivr_input.collector.dialled(&dial)).filter(|digits| dial.is_prefix(digits))
             }

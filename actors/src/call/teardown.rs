@@ -24,10 +24,12 @@ impl CallState {
         }
     }
 
-    /// Ends the peer of an ended bridge leg without waiting for the commit. If it ends quickly, both ends are committed
-    /// together. Exceptions: a caller not yet connected to the agent, who keeps waiting; the peer of a failed phone; a
-    /// caller who gets a post-call survey; a transferee; and the peer of a party with a second call, which may be an
-    /// attended transfer.
+    /// Ends the peer of an ended bridge leg without waiting for the commit. If the peer ends quickly, both ends are
+    /// committed together.
+    ///
+    /// The peer is left connected if it is a caller not yet connected to the agent, a caller who gets a post-call
+    /// survey, or a transferee. It is also left connected if the ended leg's phone failed, or if that party has a
+    /// second call, which may be an attended transfer.
     pub(super) fn end_peer_leg(&mut self, ended: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
         // The leg sent a REFER and hung up immediately.
         if self.outbox.has_pending_transfer(ended) {
@@ -149,13 +151,13 @@ impl CallState {
             return;
         };
         if !self.observed.legs.contains_key(&caller) {
-            // A crashed predecessor of this actor may have left the leg behind.
+            // An earlier actor for this call may have crashed and left the leg behind.
             self.end(caller, Cause::FAILURE);
             self.report_unstarted_leg(caller, Cause::FAILURE);
         }
     }
 
-    /// Reports the end of a leg that never started, since no leg event will.
+    /// Reports the end of a leg that never started, since such a leg produces no leg event.
     pub(super) fn report_unstarted_leg(&mut self, leg: LegId, cause: Cause) {
         self.set_phase(leg, LegPhase::Gone);
         self.outbox.push(Observation::leg_ended(leg, cause));

@@ -14,15 +14,17 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::context::ActorContext;
 use crate::limits;
 
-/// Without calls or log entries, the service level and the call list are checked this often.
+/// How often the service level and the call list are checked while no calls are dialled and no log entries are applied.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// A refused plan, for example with full trunks, is repeated with this backoff.
 const RETRY: Backoff = Backoff::from_millis(400, 10_000);
-/// A command defers a limited number of ineligible tasks. The next one follows after this delay.
+/// One pacing command can defer only a limited number of ineligible tasks. This is the delay before the next such
+/// command.
 const DEFER_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of such commands per round, so that other campaigns get their turn.
 const DEFER_COMMANDS: usize = 10;
-/// A trunk slot that opens before the next tick is awaited, so that ticks do not lower the call rate.
+/// The pacer sleeps up to this long for a trunk slot instead of waiting for the next tick, so that the tick interval
+/// does not limit the call rate.
 const SLOT_WAIT_MS: u64 = 450;
 
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
@@ -48,7 +50,8 @@ pub(super) async fn run(
     let pacers = campaigns.into_iter().map(|campaign| Pacer { campaign, last: None, ready: 0 });
     let mut pacers: Vec<Pacer> = pacers.collect();
     loop {
-        // Before the round, so that an entry applied during it still ends the idle wait.
+        // Reset the change flag before the round, so that a log entry applied during the round still ends the idle
+        // wait.
         applied.mark_unchanged();
         let mut is_active = false;
         for pacer in &mut pacers {
@@ -74,7 +77,7 @@ struct Pacer {
     campaign: TenantKey<CampaignName>,
     /// The last plan, when it was proposed, and how often it was repeated.
     last: Option<(PacingPlan, Instant, u32)>,
-    /// The Ready agents at the last plan.
+    /// The number of Ready agents when the last plan was computed.
     ready: usize,
 }
 
@@ -114,7 +117,8 @@ impl Pacer {
             let now = context.effects.now();
             let plan = context.state.read().plan_pacing(&self.campaign, now);
             let Some(plan) = plan else { return };
-            // The same plan may succeed now, if it waited for an agent to reserve.
+            // If more agents are Ready now, reset the backoff: the same plan may have failed only because no agent
+            // could be reserved.
             let ready = context.state.read().ready_for_campaign(&self.campaign).len();
             if std::mem::replace(&mut self.ready, ready) < ready {
                 self.last = None;

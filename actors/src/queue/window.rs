@@ -16,7 +16,7 @@ use strowger_state::State;
 
 const MINUTE_MS: u64 = 60_000;
 const HALF_HOUR_MS: u64 = 30 * MINUTE_MS;
-/// A little more than half an hour.
+/// At one sample per minute, this covers a little more than half an hour.
 const SAMPLES_MAX: usize = 34;
 /// A window that has missed two samples is rebuilt from the stored statistics.
 const STALE_MS: u64 = 150_000;
@@ -178,7 +178,8 @@ impl Windows {
         windows.insert(queue, Window { day, midnight, samples, updated_at });
     }
 
-    /// Stores a published window. During a handover both actors publish, and the longer history wins.
+    /// Stores a published window. During a handover both the old and the new actor publish, so the window with the
+    /// longer history is retained.
     pub(crate) fn accept(&self, queue: TenantKey<QueueName>, window: Window) {
         let mut windows = self.lock();
         let is_better =

@@ -14,9 +14,9 @@ use crate::hint::Hint;
 const REJECTIONS_MAX: usize = 3;
 /// Without further calls, that alarm clears after this time.
 pub(super) const REJECTION_TTL: Duration = Duration::from_secs(3_600);
-/// Nodes report each minute in which they carried calls.
+/// How long a quality sample stays valid. Nodes send one for each minute in which they carried calls.
 const QUALITY_TTL: Duration = Duration::from_secs(70);
-/// With fewer legs, a single bad phone would raise the alarm.
+/// Minimum number of legs for a quality alarm. With fewer, a single bad phone would raise it.
 const LEGS_MIN: u32 = 3;
 
 /// One minute of audio on several legs.
@@ -31,7 +31,8 @@ pub struct QualitySample {
 }
 
 impl QualitySample {
-    /// The percentage of poor intervals, if it warrants an alarm: that is raised above 50 %, and cleared at 25 %.
+    /// The percentage of poor intervals, or `None` if it warrants no alarm. The alarm is raised above 50 % and cleared
+    /// at 25 %.
     pub fn alarming_percent(&self, is_raised: bool) -> Option<u32> {
         let is_poor = match is_raised {
             true => self.poor * 4 > self.intervals,

@@ -47,7 +47,8 @@ impl State {
         self.callback_of_caller(&row.tenant, &row.queue, &row.from)
     }
 
-    /// Why an abandoned caller cannot get a callback: the `queue` offers none, or there is no `route`.
+    /// Why an abandoned caller cannot get a callback: `"queue"` if the queue offers none, or `"route"` if the number
+    /// cannot be dialled.
     pub fn callback_blocker(&self, row: &AbandonedCallerRow) -> Option<&'static str> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
@@ -69,7 +70,7 @@ impl State {
         self.agents.get(key)?.desktop.last.as_ref()
     }
 
-    /// The agents who serve a queue's calls at this step of its rule.
+    /// The pool of agents who serve a queue's calls once `step` of its relax steps have taken effect.
     pub fn pool_at(&self, queue: &TenantKey<QueueName>, step: usize) -> Option<&AgentPool> {
         self.dispatch.pool(self.dispatch.pool_of(queue, step)?)
     }
@@ -149,7 +150,7 @@ impl State {
         !self.is_fixed_device(key) && calls.filter(is_from_extension).count() >= limits::QUEUED_PER_EXTENSION
     }
 
-    /// The same check for the party of a call that is being routed to a queue.
+    /// True if routing this call to a queue would exceed the queued call limit of its party's extension.
     pub fn exceeds_queued_call_limit(&self, id: CallId) -> bool {
         let call = self.calls.get(&id);
         let party = call.and_then(|call| {

@@ -1,6 +1,6 @@
 //! A bounded list of recently changed keys, so that a cache can follow a table without scanning it.
 //!
-//! It is local to a node: it is neither stored nor hashed, and no rule reads it.
+//! The list is local to a node: it is neither stored nor hashed, and the state machine's logic never reads it.
 
 use std::collections::VecDeque;
 

@@ -52,7 +52,8 @@ impl State {
     /// Records a node's reported hash and evaluates the comparison.
     pub fn record_hash(&mut self, node: NodeId, incarnation: u64, index: u64, hash: [u8; 16]) -> Reply {
         let known = self.nodes.get(&node);
-        // If only this node has quarantined a peer's `NodeUp`, it needs that peer's report to find out.
+        // If this replica quarantined a peer's `NodeUp` and the others did not, it has an outdated incarnation for that
+        // peer. Accept a newer one, so that the peer's report can reveal the divergence.
         let is_current = |known: u64| known == incarnation || known < incarnation && !self.quarantine.is_empty();
         let Some(row) = known.filter(|row| is_current(row.incarnation)) else {
             return Reply::Refused(Rejection::Stale);

@@ -13,7 +13,7 @@ use crate::State;
 /// Keeps the preview's ids apart from those that the cluster mints while it runs.
 const INDEX_GAP: u64 = 1 << 32;
 
-/// `None` is a deletion.
+/// Buffered writes by table and key; a `None` value is a deletion.
 type Writes = BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>;
 
 /// The lead import function. The composition root supplies it, because the engine depends on this crate.
@@ -28,7 +28,7 @@ pub struct LeadPreview {
 }
 
 impl LeadPreview {
-    /// Copies what an import reads from memory.
+    /// Copies the parts of the in-memory state that an import reads.
     pub fn new(live: &State, tenant: TenantId, campaign: &CampaignName, now: TimeMs) -> Self {
         let mut state = Box::<State>::default();
         state.meta.clone_from(&live.meta);
@@ -46,7 +46,7 @@ impl LeadPreview {
         Self { tenant, state, writes: Writes::new() }
     }
 
-    /// The result of a batch that follows the earlier ones.
+    /// Previews one batch, taking the effects of the earlier batches into account.
     pub fn preview_batch(
         &mut self,
         import: ImportLeads,

@@ -127,7 +127,7 @@ pub struct State {
     pub sms_parts: RowTable<SmsPartsRow>,
     /// Live statistics of queues and agents.
     pub stats: RowTable<StatsRow>,
-    /// The current entry's counts, by 15-minute interval.
+    /// The statistics counted by the log entry being applied, by 15-minute interval.
     pub intervals: intervals::Intervals,
     pub trunks: RowTable<TrunkRow>,
     /// Circuit breakers of trunks and bots.
@@ -227,7 +227,7 @@ pub struct State {
     pub pruned: crate::operations::PruneCursors,
     /// Everything that the entry being applied has touched.
     pub batch: store::Batch,
-    /// The steps that the entry skips after a panic.
+    /// The steps to skip when the current log entry is re-applied after a panic.
     pub isolation: panic_isolation::Isolation,
 }
 
@@ -380,13 +380,15 @@ impl State {
         self.meta.feature_level >= level
     }
 
-    /// The time as confirmed by elapsed running time or by an operator. Retention uses no other clock.
+    /// The current time, excluding clock jumps that neither elapsed running time nor an operator has confirmed.
+    /// Retention uses only this clock.
     pub fn retention_now(&self) -> TimeMs {
         let clock = &self.meta.clock;
         self.meta.now.before(clock.lag_ms).before(clock.unconfirmed_ms)
     }
 
-    /// The confirmed age of a row dated `at`, in ms. `id` is given if it was minted at that time.
+    /// The age in ms, by the retention clock, of a row with timestamp `at`. Pass the row's `id` if that was minted at
+    /// the same time.
     pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
         self.retention_now().since(self.meta.clock.written_at(id, at))
     }
@@ -474,7 +476,7 @@ impl State {
             .is_some_and(|spec| spec.contact.is_some())
     }
 
-    /// A fresh id of the entry being applied.
+    /// Allocates a new id, derived from the index of the log entry being applied.
     pub fn mint_id(&mut self) -> u64 {
         let n = self.batch.minted;
         self.batch.minted = n.saturating_add(1);

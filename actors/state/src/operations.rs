@@ -24,13 +24,15 @@ impl State {
     }
 }
 
-/// The first commands of a cluster that is restored at the wall-clock time `now`, from data of any feature level.
+/// The first commands to apply to a cluster that is restored at wall-clock time `now`, from data of any feature level.
 ///
-/// `Restored` leaves no node, so nothing is dialled before the hold begins. Operators see the hold with
-/// `strowger restore status`, and end it with `strowger restore resume`.
+/// They end by starting the restore hold, which suspends outbound work. No node is up at that point, so nothing can be
+/// dialled before the hold begins. Operators inspect the hold with `strowger restore status`, and end it with `strowger
+/// restore resume`.
 ///
-/// The e-mail connector recognises erased senders by the marks in `Table::Erasure` and `Table::Erased`. A restore must
-/// therefore keep the marks of all later erasures and their key, even of people who are not in the restored data.
+/// The e-mail connector recognises erased senders by the markers in `Table::Erasure` and `Table::Erased`. A restore
+/// must therefore keep the markers of all erasures made after the backup, and their key, even for people who are not in
+/// the restored data.
 pub fn restore_commands(now: TimeMs) -> [Command; 3] {
     [
         Command::Restored,
@@ -54,8 +56,8 @@ impl State {
     }
 }
 
-/// The last deleted keys. They only avoid rescanning tombstones and affect no result, so they may differ between nodes
-/// and are omitted from debug output.
+/// The last key that pruning deleted in each table. These cursors only avoid rescanning tombstones and affect no
+/// result, so they may differ between nodes and are omitted from debug output.
 #[derive(Default)]
 pub struct PruneCursors {
     pub tables: BTreeMap<Table, Vec<u8>>,

@@ -1,4 +1,4 @@
-//! The steps that an entry skips after a panic.
+//! Panic isolation: when applying a log entry panics, the entry is re-applied without the steps that caused the panic.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use strowger_model::limits;
 use crate::State;
 use crate::step::{Failpoint, Step};
 
-/// Controls the entry being applied. It is not replicated.
+/// Panic isolation settings for the log entry being applied. They are not replicated.
 #[derive(Default)]
 pub struct Isolation {
     pub failpoint: Option<Failpoint>,
@@ -29,7 +29,7 @@ pub struct Trial {
     pub limit: Option<usize>,
     /// The steps entered so far.
     pub steps: Vec<Step>,
-    /// The last of them has not returned.
+    /// True if the last step in `steps` has not returned.
     pub is_in_step: bool,
 }
 

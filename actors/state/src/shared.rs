@@ -22,7 +22,8 @@ pub struct StateGuard<'s> {
 }
 
 impl SharedState {
-    /// An empty state on which every nested read panics in a debug build, so that tests need not hit the race.
+    /// An empty state that, in debug builds, panics on every nested read. Tests then detect a potential deadlock
+    /// without having to hit the race.
     pub fn checked() -> Self {
         Self { is_checked: cfg!(debug_assertions), ..Self::default() }
     }

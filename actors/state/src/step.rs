@@ -1,4 +1,5 @@
-//! The steps of a log entry: the units that a panic is attributed to, and that the quarantine skips.
+//! Applying a log entry is divided into steps. A panic is attributed to one step, which is then quarantined and
+//! skipped.
 
 use std::sync::Arc;
 
@@ -12,21 +13,21 @@ use strowger_model::ids::{CallId, LegId, NodeId};
 /// Fault injection: called after each step has changed the state, so that a test can panic there.
 pub type Failpoint = Arc<dyn Fn(&Step) + Send + Sync>;
 
-/// The kind of the rules that run before an entry's commands.
+/// The step kind for the rules that run before an entry's commands.
 pub const ENTRY_START: &str = "entry start";
-/// The kind that a failpoint sees once an entry's rows are written. It cannot be skipped.
+/// The step kind that a failpoint sees once an entry's rows are written. This step cannot be skipped.
 pub const ENTRY_FINISH: &str = "entry finish";
-/// The kind of a hangup by the quarantine.
+/// The step kind for hanging up a call that a quarantined step has left stuck.
 pub const CALL_TEARDOWN: &str = "call teardown";
 
 /// A command with its follow-up rules, a deadline, or a fixed part of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// Made of stored variant names, so it is the same in every build.
+    /// The step kind. It is built from serialised variant names, so it is the same in every build.
     pub kind: String,
-    /// A fingerprint that its retries share.
+    /// A fingerprint of the step's subject, which is the same for every retry of the step.
     pub subject: u64,
-    /// The calls that are stuck while it fails.
+    /// The calls that cannot make progress while this step keeps failing.
     pub blocks: Option<BlockedCalls>,
 }
 
@@ -44,7 +45,7 @@ impl Step {
         Self { kind: kind.to_owned(), subject: fingerprint(&encode_row(subject)), blocks: None }
     }
 
-    /// `command` is `None` if `bytes` cannot be decoded.
+    /// The step for a command; `command` is `None` if `bytes` cannot be decoded.
     pub fn for_command(command: Option<&Command>, bytes: &[u8]) -> Self {
         let kind = format!("command {}", variant_path(&command));
         match command {

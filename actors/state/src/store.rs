@@ -39,7 +39,7 @@ pub type FaxEnd = (CallId, FaxAttempt, Option<(Disposition, Cause)>);
 #[derive(Debug, Default)]
 pub struct Batch {
     pub minted: u16,
-    /// Nothing is stored, so explanations need not name agents.
+    /// True if nothing will be stored, in which case routing explanations need not name agents.
     pub is_dry_run: bool,
     /// Agents whose displayed state the current command may have changed.
     pub dirty_agents: BTreeSet<TenantKey<AgentId>>,
@@ -48,9 +48,9 @@ pub struct Batch {
     pub secrets: Vec<(TenantKey<Extension>, Option<Vec<u8>>)>,
     pub cdrs: Vec<CdrRow>,
     pub agent_spans: Vec<AgentSpanRow>,
-    /// The final rows of ended calls, for the machine's observer.
+    /// The final rows of ended calls, for the state machine's observer.
     pub closed_calls: Vec<CallRow>,
-    /// The headers of AMI user events, for the machine's observer.
+    /// The headers of AMI user events, for the state machine's observer.
     pub user_events: Vec<Vec<(String, String)>>,
     /// Recordings that have started, or whose calls have ended.
     pub recordings: Vec<RecordingRow>,
@@ -105,13 +105,13 @@ pub struct Batch {
     pub required_fields: BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastCall>,
     /// Customers to re-segment, and the changes to segment counts.
     pub dirty_customers: DirtyCustomers,
-    /// Queued calls whose deadline has fired, to be checked for silent guests.
+    /// Queued calls whose deadline has fired, to be checked for unauthenticated callers who have sent no media.
     pub silent_guest_checks: Vec<CallId>,
     /// Merged customers whose data has not been fully moved yet.
     pub merges: BTreeSet<TenantKey<CustomerId>>,
     /// The changes of the import batch being applied, if it is journalled.
     pub imported: Option<Vec<strowger_model::crm::undo_journal::ImportedChange>>,
-    /// Undos whose next batch is due.
+    /// Import undo operations whose next batch is due.
     pub undos: Vec<TenantKey<strowger_model::ids::ImportRunId>>,
     /// Calls that affect campaigns, such as task requests and opt-outs.
     pub tasks: crate::outbound::PendingTaskCalls,
@@ -183,13 +183,15 @@ impl Writer<'_> {
                 (_, call.final_score) = call.review(&*self.rows);
                 self.put(Table::Training, &row.call.0.to_be_bytes(), &call);
             }
-            // Sealed levels hash this before the tombstone.
+            // The transcript must be deleted before the tombstone is written, because the state hash of sealed feature
+            // levels depends on that order.
             self.delete_children(table, key, Some(Table::Transcript));
             if let Some(object) = row.archive {
                 self.tombstone(object.name);
             }
         }
-        // A conversation also leaves its table when it closes, so `delete_conversation` cascades.
+        // Closing a conversation also deletes it from this table, so its children are deleted by `delete_conversation`
+        // instead.
         if table != Table::Conversation {
             self.delete_children(table, key, None);
         }
@@ -267,7 +269,7 @@ impl State {
         fields: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
         let entity = entity.to_string();
-        // Receivers count `call.*` events as production traffic.
+        // Training calls emit no `call.*` events, which subscribers would count as production traffic.
         let is_training = |id: strowger_model::ids::CallId| self.calls.get(&id).is_some_and(|call| call.is_training());
         if kind.starts_with("call.") && entity.parse().is_ok_and(is_training) {
             return;

@@ -1,4 +1,4 @@
-//! How `apply` notifies the rest of its node: wake-ups for actors, and row changes for CTI.
+//! Notifications from the state machine to the rest of its node: wake-ups for actors, and row changes for CTI clients.
 
 use strowger_model::call::CallRow;
 use strowger_model::conversation::WakeTopic;
@@ -68,9 +68,10 @@ pub struct Changes<'s> {
     pub has_tokens: bool,
 }
 
-/// Sees the result of every log entry, whereas wake-ups coalesce. It runs under the state's write lock, and must not block.
+/// Observes the result of every log entry, unlike wake-ups, which are coalesced. It runs under the state's write lock,
+/// and must not block.
 pub trait Observer: Send + Sync + 'static {
-    /// False while it needs no entries.
+    /// False while the observer does not need to be called.
     fn is_active(&self) -> bool;
     fn applied(&self, state: &State, changes: &Changes<'_>);
     /// A snapshot has replaced the state.

@@ -1,8 +1,8 @@
-//! Supervision of long-lived tasks: one that panics is restarted with backoff.
+//! Supervision of long-lived tasks: a task that panics is restarted with backoff.
 //!
-//! Crashes are recorded for the whole process; the daemon turns them into a metric, an alarm and its liveness.
-//! A task that returns has finished, and is not restarted. A supervised task must not leave long-lived
-//! children behind, because a restart would duplicate them.
+//! Crashes are recorded process-wide; the daemon reports them in a metric, an alarm and its liveness check. A task that
+//! returns has finished, and is not restarted. A supervised task must not leave long-lived children behind, because a
+//! restart would duplicate them.
 
 pub mod task;
 

@@ -1,5 +1,5 @@
-//! Withdrawal of a call whose caller was refused while its commit outcome was unknown. If the call commits later, no
-//! phone may ring for it.
+//! Withdrawal of a call whose caller was rejected because the outcome of the `CallArrived` proposal was unknown. If
+//! that proposal commits later, no phone may ring for the call.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -227,7 +227,7 @@ async fn withdrawal_prevents_an_uncommitted_call() {
     assert_eq!(log.cdrs(), []);
 }
 
-/// Another node owns the call by the time this one learns of it.
+/// Runs a withdrawal after the call has committed and failed over to another node.
 async fn withdraw_after_failover(is_acked: bool) {
     let (log, withdrawal, _limiter) = refused_call().await;
     log.flush();
@@ -247,7 +247,7 @@ async fn withdraw_after_failover(is_acked: bool) {
     let state = log.state();
     let owner = state.read().calls.values().map(|call| call.owner).next();
     assert_eq!(owner, Some(NodeId(2)));
-    // A caller who may not have received the refusal may have been answered by now.
+    // Without an ACK, the caller may have missed the rejection, and the new owner may have answered the call by now.
     withdrawal.rejection_acked.store(is_acked, Ordering::Release);
     let call = withdrawal.run().await;
     if is_acked {

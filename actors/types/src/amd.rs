@@ -1,4 +1,4 @@
-//! The values of answering-machine detection (AMD) that the state machine and the media engine share.
+//! Answering-machine detection (AMD) types shared by the state machine and the media engine.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,8 @@
 //! Ids and timestamps in API responses.
 //!
-//! Each is a JSON string wrapped in a newtype, so that a view cannot mix them up. They keep their text, so a client can
-//! pass on unchanged what a newer node sent. Requests use plain strings instead: the server accepts several forms, and
-//! quotes a malformed value in its error.
+//! Each is a JSON string wrapped in a newtype, so that the compiler catches one kind of id being used as another. The
+//! string is stored unparsed, so a client can forward a value from a newer node unchanged. Requests use plain strings
+//! instead: the server accepts several formats, and quotes a malformed value in its error message.
 
 use std::fmt;
 use std::ops::Deref;

@@ -21,7 +21,7 @@ impl Backoff {
         Self::new(Duration::from_millis(first), Duration::from_millis(max))
     }
 
-    /// The delay after `retries` earlier retries: 0 gives the first.
+    /// The delay before the next retry, given the number of retries so far. Pass 0 for the initial delay.
     pub fn delay(self, retries: u32) -> Duration {
         self.first.saturating_mul(2_u32.saturating_pow(retries)).min(self.max)
     }

@@ -21,7 +21,7 @@ named_enum! {
 }
 
 impl Codec {
-    /// The codecs of a trunk that configures none.
+    /// The default codecs for a trunk that does not configure any.
     pub const TRUNK_DEFAULTS: [Self; 3] = [Self::Pcmu, Self::Pcma, Self::G722];
     /// Both G.711 variants, in order of preference. Every phone supports them.
     pub const G711: [Self; 2] = [Self::Pcmu, Self::Pcma];

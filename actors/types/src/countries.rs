@@ -1,7 +1,7 @@
 //! National numbering plans: calling codes, prefixes and local number lengths.
 //!
-//! The table is used to parse site files and to format dialled numbers for carriers. `apply` never reads it, so nodes
-//! with different tables stay deterministic.
+//! The table is used to parse site files and to format dialled numbers for carriers. The state machine's `apply` never
+//! reads it, so replicas stay consistent even if their binaries have different versions of the table.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Country {

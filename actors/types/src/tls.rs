@@ -1,4 +1,4 @@
-//! The part that all custom rustls certificate verifiers share.
+//! Signature verification shared by our custom rustls certificate verifiers.
 
 /// Implements the handshake signature methods of `ServerCertVerifier` or `ClientCertVerifier` with the ring provider.
 /// The calling crate depends on `rustls`.

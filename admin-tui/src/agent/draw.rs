@@ -26,7 +26,8 @@ use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 /// Maximum lines of a script step or FAQ answer; the rest is truncated.
 const TEXT_LINES: usize = 8;
 const FAQ_RESULTS_MAX: usize = 5;
-/// A customer record synced from the external CRM is shown with its age after this many seconds.
+/// The screen pop shows when a customer record was last synced from the external CRM if that was more than this many
+/// seconds ago.
 const STALE_AFTER_S: i64 = 3_600;
 
 /// Styles, without colours if `NO_COLOR` is set.
@@ -47,7 +48,7 @@ impl AgentTheme {
         Style::new().add_modifier(Modifier::BOLD)
     }
 
-    /// A shortcut key, highlighted against its label.
+    /// The style of a shortcut key, which makes it stand out from its label.
     fn key(self) -> Style {
         self.fg(Color::Cyan).add_modifier(Modifier::BOLD)
     }
@@ -90,10 +91,10 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: AgentTheme, now: i64) -> Ve
     rows.extend(customer::rows(app, columns, theme));
     rows.extend(script_rows(app, columns, theme));
     rows.extend(faq_rows(app, columns, theme));
-    // The shortcuts take priority over the end of the screen pop.
+    // If space is short, truncate the screen pop rather than the shortcuts.
     rows.truncate(height.saturating_sub(footer.len()).max(1));
     let space = height.saturating_sub(rows.len() + footer.len());
-    // A single line would only fit the heading.
+    // Skip these sections if only one line is left, since only a heading would fit.
     if space > 1 {
         let records = customer::lead_columns(app, columns).into_iter().chain(customer::record_rows(app, columns));
         let contacts = contact_rows(app, columns, theme).into_iter();
@@ -155,7 +156,7 @@ fn draw_keys(
     hits
 }
 
-/// The end of the key in a text such as `h hold`, `[e answer]` or `[ Space ANSWER ]`.
+/// Returns the byte offset at which the key name ends in a text such as `h hold`, `[e answer]` or `[ Space ANSWER ]`.
 fn end_of_key(text: &str) -> usize {
     let begin = text.find(|c: char| !"[ ".contains(c));
     let begin = begin.unwrap_or(0);
@@ -205,7 +206,7 @@ fn title(app: &App, columns: usize, now: i64) -> String {
     }
     let stage = DeskStage::from_desk(desk);
     let started = desk.call.as_ref().map_or(&desk.since_at, |call| &call.since_at);
-    // The agent may place a call before wrap-up ends.
+    // Show the wrap-up countdown only in the wrap-up stage, because the agent may place another call before it ends.
     let time = match desk.wrap_up.as_ref().filter(|_| stage == DeskStage::WrapUp) {
         Some(wrap_up) => {
             let left = duration(app.until(&wrap_up.ends_at, now));
@@ -232,7 +233,7 @@ fn title(app: &App, columns: usize, now: i64) -> String {
         format!("{}: {} {waiting} ", queue.title, queue.waiting)
     });
     let (left, right) = (sanitise(&left), sanitise(&right));
-    // The queue is dropped first when space is short.
+    // Omit the queue status if the line is too short for both parts.
     match width(&left) + width(&right) < columns {
         true => format!("{left}{}", fit_right(&right, columns - width(&left))),
         false => fit(&left, columns),
@@ -376,7 +377,7 @@ fn call_details(app: &App, call: &DeskCall, screen_pop: &DeskScreenPop) -> Strin
         let contact_day = day(&contact.at, &app.zone);
         contact.channel != "visit" && contact_day.is_some() && contact_day == day(&call.since_at, &app.zone)
     });
-    // A finished call is already among the contacts.
+    // Count the current call too, unless it has ended and is therefore already among the contacts.
     let today = today.count() + usize::from(call.state != "wrap_up");
     let owner = screen_pop.customer.as_ref().and_then(|customer| customer.owner.as_ref());
     let owner = screen_pop.owner.as_ref().or(owner);
@@ -432,7 +433,7 @@ fn format_time(app: &App, at: &str) -> Option<String> {
     Some(at.strftime(format).to_string())
 }
 
-/// The age of a customer record that was last synced from the external CRM over an hour ago.
+/// Returns an "as of" label for a customer record that was last synced from the external CRM over an hour ago.
 fn sync_age(app: &App, screen_pop: &DeskScreenPop) -> Option<String> {
     let fetched = screen_pop.customer.as_ref()?.fetched_at.as_ref()?;
     let at: Timestamp = fetched.parse().ok()?;

@@ -3,8 +3,8 @@
 //!
 //! | Module | Content |
 //! |---|---|
-//! | [`app`] | state; messages in, effects out |
-//! | [`wrap_up`] | the call's case, follow-up call and field answer, autosaved while typing |
+//! | [`app`] | the state machine, which turns messages into effects |
+//! | [`wrap_up`] | the call's draft case, follow-up call and customer field input, autosaved while typing |
 //! | [`cases`] | the agent's own cases |
 //! | [`desk_stage`] | the agent's current stage, derived from the `/v1/desk` response |
 //! | [`keys`] | key bindings |
@@ -41,7 +41,7 @@ use crate::console::{app as news, feed};
 use crate::error::Failure;
 use crate::limits;
 
-/// The screen is redrawn this often even without messages, because it shows times.
+/// The screen is redrawn this often even without messages, to keep its timers up to date.
 const REDRAW_MS: i64 = 200;
 /// How long to wait on exit for an in-flight command, such as the last note.
 const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

@@ -19,7 +19,7 @@ use crate::text;
 /// 2026-12-24T06:32:07Z, in milliseconds.
 const NOW: i64 = 1_798_093_927_000;
 
-/// The commands that the server accepts. The current stage hides some of them.
+/// The commands that the server reports as available. The TUI offers only those that apply to the current stage.
 const COMMANDS: [&str; 18] = [
     "agent_sign_in",
     "agent_sign_out",
@@ -332,7 +332,8 @@ fn space_answers_originated_call_and_never_hangs_up() {
     assert!(tui.screen(80, 24).join("\n").contains("Space ANSWER"));
     assert_eq!(tui.press(" "), [Action::Answer { call: call() }]);
     assert_eq!(tui.press("x"), [Action::CallHangup { call: call() }]);
-    // Auto-answer was requested, which some phones do not support.
+    // With auto-answer requested, `answer` is not available, but the phone may still ring if it lacks auto-answer
+    // support.
     desk["can"] = json!(["call_hangup"]);
     tui.load_desk("127.0.0.1", desk);
     tui.now += 10_000;
@@ -476,7 +477,7 @@ fn digits_navigate_the_agent_script() {
     assert!(tui.commands(lost).is_empty());
     tui.now += 3_000;
     assert_eq!(tui.commands(Msg::Tick), [script_action(&["new"])]);
-    // An older command with fewer answers may have been applied last.
+    // The answers are also resent if an older command with fewer answers may have been applied last.
     let older = Msg::CommandsDone(vec![script_action(&[])], Ok(()));
     assert_eq!(tui.commands(older), [script_action(&["new"])]);
     let newest = Msg::CommandsDone(vec![script_action(&["new"])], Ok(()));

@@ -1,5 +1,5 @@
-//! Runs the CLI's importers inside the console. Their output goes to an observer on the importing thread, since
-//! anything printed would corrupt the screen.
+//! Runs the CLI's importers inside the console. Their output goes to a thread-local observer instead of the terminal,
+//! since printing would corrupt the TUI.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +40,7 @@ pub struct ImportRun {
     pub digest: FileDigest,
 }
 
-/// Set by the preview, and checked by the import.
+/// The hash of the file to import. The preview sets it, and the import checks that the file has not changed.
 pub type FileDigest = Arc<OnceLock<blake3::Hash>>;
 
 /// A cancellation request, shared with the importing thread.

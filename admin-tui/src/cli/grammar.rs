@@ -1,4 +1,5 @@
-//! The rules that all commands share, applied to the whole clap tree: option spellings, verb synonyms, periods and reasons.
+//! Conventions shared by all commands, applied to the whole clap tree: standard option names, verb synonyms, and the
+//! `--period` and `--reason` options.
 
 pub mod period;
 pub mod reason;
@@ -25,7 +26,8 @@ pub fn apply(command: Command, is_needed: &dyn Fn(&Command) -> bool) -> Command 
     })
 }
 
-/// Gives an option its standard name, or hides it if another replaces it. Released spellings still parse.
+/// Gives an option its standard name, or hides it if another option replaces it. Names from earlier releases are still
+/// accepted.
 fn rename_option(arg: Arg, has_limit: bool) -> Arg {
     match arg.get_long() {
         Some("why") => arg.long("reason").alias("why"),

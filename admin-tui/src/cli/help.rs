@@ -26,7 +26,8 @@ pub fn command() -> clap::Command {
     build(&|_| true)
 }
 
-/// The parser of one command line. To start faster, it applies the grammar only to the commands that the line names.
+/// Builds the parser for one command line. For faster startup, the shared conventions are applied only to the commands
+/// that appear in the line.
 pub fn command_for(line: &[OsString]) -> clap::Command {
     build(&|noun| {
         let mut names = noun.get_all_aliases().chain([noun.get_name()]);

@@ -364,7 +364,8 @@ impl ListDisplayArgs {
     }
 }
 
-/// Converts a table's lexicographic order to natural order. Any other order is meaningful and is preserved.
+/// In table output, re-sorts rows that are in lexicographic order by name into natural order (`q2` before `q10`). Any
+/// other order is deliberate and is preserved.
 pub fn sort_names(output: render::Output, shape: &Shape, items: &mut [Value]) {
     let Some(&(_, field)) = shape.table.first() else {
         return;

@@ -1,4 +1,5 @@
-//! Retries of a write whose outcome is unknown, under its idempotency key, and the probe for that support.
+//! Retries a write whose outcome is unknown, reusing its idempotency key, and checks whether the cluster supports such
+//! keys.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
@@ -10,10 +11,10 @@ use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
 
-/// A status and body.
+/// The result of one attempt: the HTTP status and response body.
 type Outcome = Result<(u16, String), AttemptError>;
 
-/// 128 random bits: the operating system seeds `RandomState`.
+/// Generates a 128-bit idempotency key. The randomness comes from `RandomState`, which the operating system seeds.
 pub(super) fn new_key() -> String {
     let random = RandomState::new();
     format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
@@ -50,8 +51,8 @@ impl Client {
         None
     }
 
-    /// Guards `options` that an older node would silently ignore. Every role can see the idempotency window, which
-    /// exists from that level on.
+    /// Fails unless feature level 3 is active, because an older node would silently ignore `options`. The level is
+    /// detected from the idempotency window header, which was added in level 3 and is visible to every role.
     pub(crate) fn require_level_3(&self, options: &str) -> Result<(), Failure> {
         let path = ops::node_addresses::OPERATION.path;
         let window = self.download_with_header(path, &mut std::io::sink(), IDEMPOTENCY_WINDOW_HEADER)?;

@@ -115,7 +115,7 @@ async fn serve(
             serde_json::json!([])
         };
         let body = body.to_string();
-        // Like a node of the previous release.
+        // Return 404 for `/v1/live`, as a node of the previous release does.
         let status = if request.starts_with(b"GET /v1/live") { "404 Not Found" } else { "200 OK" };
         let response = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         if socket.write_all(response.as_bytes()).await.is_err() {
@@ -204,7 +204,7 @@ async fn console_fails_over_from_an_unresponsive_node() {
     first.unresponsive.send_replace(true);
     let url = second.url.clone();
     let elapsed = console.run_until(|app| attached_to(app, &url) && app.model.dashboard.calls == 22).await;
-    // The poll interval plus the response timeout.
+    // The limit is the poll interval plus the response timeout.
     latency::record("failover", elapsed, Duration::from_secs(2));
 }
 

@@ -39,7 +39,7 @@ impl GridCache {
     }
 }
 
-/// True for a key that moves the selection. It repeats quickly and changes no row, so the cache outlives it.
+/// Whether the message is a cursor key. These repeat quickly and do not change any row, so they do not clear the cache.
 pub fn is_cursor_key(msg: &Msg) -> bool {
     let Msg::Key(key) = msg else { return false };
     find_binding(key.code, None).is_some_and(|binding| matches!(binding.action, ConsoleKeyAction::Navigate(_)))

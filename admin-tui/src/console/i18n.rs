@@ -44,7 +44,8 @@ pub fn with_aliases(name: &str) -> String {
     names.join("  ")
 }
 
-/// Marks a text that is translated later.
+/// Marks a string as translatable without translating it, so that the translation test finds it. It is translated where
+/// it is displayed.
 pub const fn english(text: &'static str) -> &'static str {
     text
 }
@@ -56,7 +57,8 @@ pub struct Translations {
 }
 
 impl Translations {
-    /// Reads a translation: TOML with the English text as key. An old key applies unless its current key is present.
+    /// Parses a translation file: TOML with the English text as the key. A translation under a renamed key still
+    /// applies, unless the file also has the current key.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut texts: BTreeMap<String, String> = toml::from_str(text).map_err(|error| error.to_string())?;
         for (old, new) in RENAMED.iter() {

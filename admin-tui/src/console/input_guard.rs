@@ -15,7 +15,7 @@ const REACTION_TIME: Duration = Duration::from_secs(1);
 /// Letters within this interval of a stray character count as typed text.
 const TYPING_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The selection before the list last changed, and the time of the last stray character.
+/// Tracks the selection from before the list last changed, and when an unbound character was last typed.
 #[derive(Clone, Debug, Default)]
 pub struct InputGuard {
     previous: Option<(Target, Instant)>,
@@ -43,7 +43,8 @@ impl InputGuard {
 }
 
 impl App {
-    /// True if the key must be ignored: an unbound character, or a letter within a second of a stray one.
+    /// Whether to ignore the key as accidental typing: either it is an unbound character, or it is a letter or space
+    /// typed within a second of an ignored key.
     pub(super) fn is_stray_key(&mut self, code: KeyCode, now: Instant) -> bool {
         let KeyCode::Char(c) = code else {
             self.input_guard.typed_at = None;

@@ -1,6 +1,6 @@
 //! Local copies of the dashboard, agents and calls, updated from `GET /v1/live`.
 //!
-//! The request threads own them, so parsing and merging never delay input.
+//! They are updated on the request threads, so that parsing and merging never delay user input.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -39,15 +39,16 @@ impl Mirrors {
         if let Some((_, query)) = request.path.split_once('?') {
             path.extend(["&", query]);
         }
-        // On a slow link or a busy node, a whole list would never arrive within the failover timeout. The dashboard
-        // keeps that timeout, and detects a failed node.
+        // A full list needs a longer timeout: on a slow link or a busy node, it would never arrive within the failover
+        // timeout. Dashboard requests keep the short timeout, so that a failed node is still detected.
         let client = match mirror.is_current || request.topic == Topic::Dashboard {
             true => client.clone(),
             false => client.clone().with_read_timeout(limits::LONG_TIMEOUT),
         };
         mirror.is_current = false;
         match client.get(&path) {
-            // An agent's token, or a node of the previous release.
+            // Agent tokens may not use this endpoint, and nodes of the previous release lack it. Fall back to full
+            // fetches.
             Err(failure) if matches!(failure.status(), Some(403 | 404)) => {
                 mirror.refused_at = Some(Instant::now());
                 None

@@ -107,7 +107,7 @@ pub fn run(client: Client, args: &ConsoleArgs) -> Result<(), Failure> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
-    // With a second thread, each event would wake both.
+    // Use a single thread: with two, every event would wake both.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(terminal_error)?;
     let event_loop = run_event_loop(client, app, !args.no_mouse);
     let result = runtime.block_on(event_loop).map_err(terminal_error);
@@ -178,7 +178,7 @@ async fn run_event_loop(client: Client, mut app: App, with_mouse: bool) -> io::R
         if !needs_redraw {
             continue;
         }
-        // Draw the responses to concurrent requests together, unless one is late.
+        // Wait for in-flight requests so that their responses are drawn in one frame, but for at most one tick.
         let dirty_for = now.duration_since(*dirty_since.get_or_insert(now));
         let is_settled = !app.model.scheduler.has_in_flight() || dirty_for >= limits::TICK_INTERVAL;
         // Coalesce queued messages into one redraw. User input never waits for data.

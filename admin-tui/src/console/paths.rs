@@ -48,7 +48,7 @@ pub fn outcomes(target: &Target) -> Option<String> {
     )
 }
 
-/// The calls behind an outcome's count.
+/// The path that lists the calls counted under an outcome, KPI target or canary.
 pub fn outcome_calls(target: &Target) -> String {
     let mut parts = target.id.split('\t');
     let mut next = || parts.next().unwrap_or_default();

@@ -99,10 +99,11 @@ pub struct PromptChoice {
 }
 
 impl PromptChoice {
-    /// A view's exact title ranks first, then matches at the start of a word. Commands, which are in lower case, never
-    /// overtake a view: `:record` must not start a recording.
+    /// The sort key for palette matches; lower sorts first. An exact match on a view's title ranks first, then matches
+    /// at the start of a word. Commands have lower-case names and never count as exact matches, so that `:record` does
+    /// not start a recording.
     fn rank(&self, query: &str) -> (bool, bool) {
-        // Both start with the title, translated or in English, and two spaces.
+        // The label starts with the translated title and the value with the English one, each followed by two spaces.
         let is_title = |text: &str| text.to_lowercase().split("  ").next() == Some(query);
         let is_exact = self.value.starts_with(char::is_uppercase) && (is_title(&self.label) || is_title(&self.value));
         let haystack = format!(" {} {}", self.label, self.value).to_lowercase();

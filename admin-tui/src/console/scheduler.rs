@@ -84,8 +84,9 @@ impl FetchScheduler {
         state.latency = requested_at.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
     }
 
-    /// The response came from a snapshot of this age. Timing the next request from the snapshot keeps the screen as
-    /// fresh as an unshared response would, and aligns all consoles of a node.
+    /// Records that the response came from a shared server snapshot of this age. Scheduling the next request from the
+    /// snapshot's time keeps the screen as fresh as an uncached response would, and synchronises all consoles attached
+    /// to the node.
     pub fn backdate(&mut self, topic: Topic, age: Duration, now: Instant) {
         let state = self.0.entry(topic).or_default();
         state.requested_at = state.requested_at.and(now.checked_sub(age));

@@ -19,7 +19,8 @@ const BACKGROUND_TOPICS: [Topic; 5] = [Topic::Nodes, Topic::Cluster, Topic::Trun
 impl App {
     /// The current screen's subscriptions. If a topic occurs twice, the first one wins.
     pub(super) fn subscriptions(&self) -> Vec<TopicSubscription> {
-        // In other lists, calls only supply names for prompts, and they are expensive to fetch.
+        // Outside detail pages and search, live calls are needed only for names in prompts. They are expensive to
+        // fetch, so they are refreshed only on events.
         let shows_calls = !self.page_stack.is_empty() || self.view == View::Search;
         let secondary = self.opened_topics().iter().map(|&topic| match topic {
             Topic::Calls if !shows_calls => (topic, Freshness::OnEvent),
@@ -114,7 +115,8 @@ impl App {
             Topic::Hours => ops::hours_list().to_string(),
             Topic::Customers => return self.customers_path(),
             Topic::CustomerDetails => ops::customer_show(self.open_customer()?).param("limit", 50).to_string(),
-            // This needs one request per record kind, so the customer id serves as the key.
+            // This topic takes one request per record kind and has no single path, so the customer ID is used in its
+            // place.
             Topic::CustomerRecords => id.to_owned(),
             Topic::CustomerCases => paths::customer_cases(id),
             Topic::Versions => paths::versions(open?),

@@ -13,7 +13,7 @@ pub enum TargetKind {
     Mailbox,
     Message,
     Conversation,
-    /// A quarantined, failed or unknown message, as `int_….3`.
+    /// A message that is quarantined, failed or of unknown delivery status. The ID has the form `int_….3`.
     MessageProblem,
     /// A digital channel of a queue, as `chat:sales`.
     Channel,
@@ -48,9 +48,9 @@ pub enum TargetKind {
     /// One of the four stages of the sales funnel.
     FunnelStage,
     Segment,
-    /// The inspected JSON value, by its title.
+    /// The JSON document being inspected. The ID is its title.
     Document,
-    /// A list of the console, by the English title of its view.
+    /// A console list. The ID is the English title of its view.
     List,
 }
 

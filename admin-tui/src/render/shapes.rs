@@ -11,7 +11,8 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// True if an object of this shape has times. `show` also prints fields that are not among the columns.
+    /// Whether the item has any timestamps to localise. Fields outside the shape's columns count too, because `show`
+    /// prints them.
     pub fn has_times(&self, item: &serde_json::Value) -> bool {
         let strings = item.as_object().into_iter().flatten().filter(|(_, value)| value.is_string());
         self.csv.iter().any(|field| super::table::is_time(field))

@@ -1,12 +1,12 @@
-//! Tables on a terminal: fitted to its width, with labels for field names. Piped output is unaffected, since scripts
-//! parse it. Values are wrapped or hidden, never truncated, so that IDs and links can be copied.
+//! Fits tables to the terminal's width, and replaces API field names with readable labels. Piped output is unaffected,
+//! since scripts parse it. Values are wrapped or hidden, never truncated, so that IDs and links can be copied.
 
 use std::io::{self, IsTerminal};
 
 use super::table::{Align, layout};
 use crate::text;
 
-/// The narrowest wrapped column; a timestamp fits.
+/// Minimum width of a wrapped column, enough for a timestamp.
 const WRAP_MIN: usize = 25;
 
 /// Fields that are never hidden: they identify the row, or are shown only once.
@@ -29,15 +29,16 @@ const MINOR: [&str; 12] = [
     "hash",
 ];
 
-/// The narrow form of a log that starts with a timestamp.
+/// A compact layout for narrow terminals, used for logs whose first column is a timestamp.
 struct Compact {
     /// The columns, most important first.
     columns: &'static [&'static str],
-    /// Further fields. These and the columns move to a line below their row instead of being hidden.
+    /// Additional fields to keep. If one of these or of `columns` does not fit, it moves to a line below its row
+    /// instead of being hidden.
     details: &'static [&'static str],
 }
 
-/// CDRs and the audit log.
+/// The compact layouts for CDRs and the audit log.
 const COMPACT: [Compact; 2] = [
     Compact {
         columns: &["started_at", "from", "disposition", "wait_ms", "talk_ms", "queue", "agent", "to"],
@@ -55,7 +56,8 @@ pub fn width() -> Option<usize> {
     (columns > 0).then_some(columns.into())
 }
 
-/// Fits a table whose first row holds the headings, and names the columns that it hides.
+/// Fits a table into `space` terminal columns, and appends a note that lists any hidden columns. The first row holds
+/// the headings.
 pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usize) -> String {
     let compact = COMPACT.iter().find(|compact| {
         compact.columns.first() == fields.first() && compact.columns.iter().all(|field| fields.contains(field))
@@ -95,7 +97,8 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
     lines.join("\n") + "\n"
 }
 
-/// Removes the date or year, and the UTC offset, that all times in the first column share. Returns a note with them.
+/// Shortens the timestamps in the first column by removing the date (or only the year) and UTC offset that they all
+/// share. Returns a note that states the removed parts.
 fn shorten_times(rows: &mut [Vec<String>]) -> Option<String> {
     const OFFSET: usize = "2026-11-22 09:00:00".len();
     let rows = rows.get_mut(1..)?;
@@ -110,7 +113,8 @@ fn shorten_times(rows: &mut [Vec<String>]) -> Option<String> {
     Some(format!("times: {}, UTC{}", first.get(..start - 1)?, offset.trim_start_matches('Z')))
 }
 
-/// The columns to show, with their widths, and those with data that do not fit.
+/// Chooses the columns that fit. Returns the visible columns with their widths, and the hidden columns that contain
+/// data.
 fn select_columns(
     fields: &[&str],
     rows: &[Vec<String>],
@@ -128,7 +132,7 @@ fn select_columns(
         .enumerate()
         .map(|(column, field)| {
             let rank = match *field {
-                // A period that all rows share.
+                // A start time that is the same in every row is among the first to be hidden.
                 "from_at" if cells(column).skip(2).all(|cell| cell == rows[1][column]) => 3,
                 _ if column == 0 || ESSENTIAL.contains(field) => 0,
                 _ if cells(column).skip(1).all(|cell| cell == "-") => 4,

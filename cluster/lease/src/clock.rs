@@ -1,7 +1,8 @@
-//! The cluster clock, without I/O. `docs/internals/time.md` has the design.
+//! The cluster clock, without I/O. See `docs/internals/time.md` for the design.
 //!
-//! Stamps advance with the monotonic clock, and followers track the leader's. System clocks only vote on the date,
-//! which moves no further than a majority of the voters supports.
+//! Log entries carry a *stamp*, which advances with the monotonic clock; followers track the leader's stamp. The *date*
+//! (wall-clock time) is the stamp plus a replicated offset. The voters' system clocks only serve to correct the date,
+//! and only as far as a majority of them agrees.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -18,13 +19,15 @@ use crate::limits::CLOCK_OFFSET_MAX_MS;
 const READING_AGE_MAX: Duration = Duration::from_secs(1);
 /// How long a starting leader waits for a majority of clocks to agree.
 const START_WAIT: Duration = Duration::from_secs(1);
-/// How long a running cluster must see the same error before it steps. A delayed reading looks like a slow clock.
+/// How long a running cluster must see the same clock error before it steps the date. The delay is needed because a
+/// reading that arrives late looks like a slow clock.
 const STEP_DELAY: Duration = Duration::from_secs(2);
-/// Smaller errors are slewed, by one part in this many.
+/// Errors too small for a step are slewed, at a rate of one part in this many.
 const SLEW_DIVISOR: i64 = 100;
 /// The leader prefers its own clock when it is this close to the majority's, because it reads it without network delay.
 const OWN_CLOCK_MARGIN_MS: i64 = 100;
-/// 2026-01-01, before the first release. A clock that reads earlier has a dead RTC battery, and gets no vote.
+/// 2026-01-01, before the first release. A system clock that reads earlier is assumed to have a dead RTC battery, and
+/// is ignored.
 const EARLIEST_DATE_MS: i64 = 1_767_225_600_000;
 
 /// One node's view of cluster time.
@@ -58,14 +61,15 @@ impl ClusterClock {
         clamp_to_u64(self.0.lock().stamp(now))
     }
 
-    /// The date, in ms since 1970 UTC. Until [`Self::is_synced`] it lacks the downtime; `None` with an empty log.
+    /// The date, in ms since 1970 UTC; `None` if the log is empty. Until [`Self::is_synced`], it does not account for
+    /// the time that the node was down.
     pub fn date_ms(&self, now: BootTime) -> Option<u64> {
         let state = self.0.lock();
         (state.is_synced || state.log.stamp_ms > 0).then(|| clamp_to_u64(state.date(now)))
     }
 
-    /// False until this process has received the leader's time, or has polled the voters as leader. It must not stamp
-    /// entries before then.
+    /// False until this process has received the leader's time or, as leader, has polled the voters' clocks. It must
+    /// not stamp entries before then.
     pub fn is_synced(&self) -> bool {
         self.0.lock().is_synced
     }
@@ -74,7 +78,8 @@ impl ClusterClock {
     pub fn on_applied(&self, log: LogTime, now: BootTime) {
         let mut state = self.0.lock();
         let stamp = log.stamp_ms.cast_signed();
-        // This node may have measured the downtime that another leader has just added to the offset.
+        // Another leader may have just added the cluster's downtime to the offset. If this node's stamp already
+        // includes that time, subtract it so that it is not counted twice.
         let added = log.offset_ms.saturating_sub(state.log.offset_ms);
         let measured = state.stamp(now) - stamp;
         if state.steering.is_none() && (1..=measured + 2 * CLOCK_OFFSET_MAX_MS).contains(&added) {
@@ -106,8 +111,11 @@ impl ClusterClock {
         self.0.lock().readings.insert(node, (system_ms, now));
     }
 
-    /// Compares the date with the voters' clocks. Call it regularly on a leader that has applied its predecessors' entries.
-    /// Append a returned step with the stamp of `now`, and report its commit to [`Self::on_step_applied`].
+    /// Compares the date with the voters' clocks, and slews it or returns a step. Call it regularly on a leader that
+    /// has applied its predecessors' entries.
+    ///
+    /// The caller must append a returned step to the log with the stamp for `now`, and call [`Self::on_step_applied`]
+    /// once it is committed.
     pub fn steer(
         &self,
         (self_id, system_ms): (NodeNumber, u64),
@@ -134,7 +142,8 @@ impl ClusterClock {
             if !is_decided && now.since(previous.since) < START_WAIT {
                 return None;
             }
-            // Any positive error at startup is downtime, which is stepped even if it is small enough to slew.
+            // At startup, a date that is behind reflects downtime, so it is stepped even if the error is small enough
+            // to slew.
             let step = (error > 0 || !agrees(error, 0)).then(|| state.step(error, StepCause::Start, now)).flatten();
             // Proposals wait until the step is applied, so that none gets the date from before the outage.
             state.is_synced = step.is_none();
@@ -174,8 +183,9 @@ impl State {
         self.stamp(now).saturating_add(self.log.offset_ms)
     }
 
-    /// Before level 3, only the stamps can move the date, and retention depends on them. They may therefore jump by the
-    /// length of an outage, but no further.
+    /// Returns the step that corrects `error`. Before feature level 3 the log cannot record steps, so the stamps are
+    /// advanced instead. Data retention depends on the stamps, so they may jump forward by the length of an outage, but
+    /// no further.
     fn step(&mut self, error: i64, cause: StepCause, now: BootTime) -> Option<ClockStep> {
         if self.log.can_step {
             let date_ms = clamp_to_u64(self.date(now) + error);

@@ -33,7 +33,7 @@ use crate::{BootTime, limits};
 pub struct VotersHash(pub u64);
 
 impl VotersHash {
-    /// Never returns the default value, which means no voter set.
+    /// Hashes a voter set. The result is never the default value, which is reserved for "no voter set".
     pub fn from_voters(voters: &BTreeSet<NodeNumber>) -> Self {
         let add = |hash: u64, voter: &u64| (hash ^ voter).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Self(voters.iter().fold(u64::MAX, add).rotate_left(32) | 1)
@@ -160,8 +160,8 @@ impl HeartbeatTracker {
         let (permitted_at, factor) = (state.started, state.factor);
         let peer = state.peers.entry(node).or_insert_with(|| Peer { permitted_at, ..Peer::default() });
         let is_same = peer.incarnation == Some(incarnation);
-        // A restart resets the peer's report count, so a new incarnation may hide a report. No report can be later than
-        // the expiry of our last permit.
+        // The peer may have reported this node if its report count has changed, or if it has restarted, which resets
+        // the count. No such report can be later than the expiry of our last permit.
         if !is_same || heartbeat.reports != peer.last.reports {
             peer.reported_us_at = now.min(permit_expiry(peer.permitted_at));
         }
@@ -179,7 +179,8 @@ impl HeartbeatTracker {
         (peer.probes, peer.ticks) = (0, 0);
     }
 
-    /// How long no majority can report this node; zero if one already may have.
+    /// The remaining heartbeat lease: the time during which no majority can report this node as silent. Zero if one may
+    /// already have done so.
     pub fn lease_remaining(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let voters = state.voters.as_ref();
@@ -294,13 +295,13 @@ impl State {
         let others = voters.iter().filter(|voter| **voter != node);
         let mut leases: Vec<Duration> = others.map(|voter| self.time_left_from(*voter, now)).collect();
         leases.sort_unstable();
-        // The lease ends when the last voter of a majority can report.
+        // The lease ends as soon as enough voters to form a majority could report this node.
         let last = leases.get(voters.len() / 2);
         // If the other voters cannot form a majority, this node can never be reported.
         last.copied().unwrap_or(Duration::MAX)
     }
 
-    /// How long `voter` cannot report this node.
+    /// The time until `voter` could report this node as silent.
     fn time_left_from(&self, voter: NodeNumber, now: BootTime) -> Duration {
         // This voter's permit has expired, and the revalidation since then covers any report that it made.
         if self.revalidated_at >= self.permit_expiry(voter) {
@@ -320,8 +321,8 @@ impl Peer {
     }
 
     fn is_silent(&self, now: BootTime, factor: u32) -> bool {
-        // Elapsed time alone would blame the peer for a stall of this node, so both conditions also require probes or
-        // ticks that really ran.
+        // Elapsed time alone is not enough, since this node may have been stalled itself. So each condition also
+        // requires a minimum number of probes or ticks.
         let is_host_down = now.since(self.host_seen_at) >= limits::HOST_TIMEOUT * factor
             && self.probes >= limits::PROBES_MIN
             && self.probed_at.since(self.host_seen_at) >= limits::LAST_PROBE_MIN;

@@ -65,7 +65,7 @@ struct State {
     /// The longest lease length seen from other leaders, if any.
     longest_seen: Option<Duration>,
     expires_at: Option<BootTime>,
-    /// The last node-down declaration for which the lease was relinquished, and when.
+    /// The last declaration that this node is down, and when it relinquished its lease as a result.
     relinquished: Option<(u64, BootTime)>,
     /// See [`Leases::lapses`].
     lapses: u64,
@@ -75,8 +75,8 @@ struct State {
     quorum_regained_at: Option<BootTime>,
     /// When this node last saw each peer as leader.
     leaders_seen: HashMap<NodeNumber, BootTime>,
-    /// This node does not know which leaders it confirmed before this time, because it had just started, the membership
-    /// had changed, or it was the leader itself. `None` if even that time is unknown.
+    /// This node does not know which leaders it confirmed before this time. It is set when the node starts, when the
+    /// membership changes, and when the node stops being leader. `None` if even that time is unknown.
     uncertain_until: Option<BootTime>,
     /// On a leader: no majority confirmed an earlier leader after this time.
     previous_leader_bound: Option<BootTime>,
@@ -146,7 +146,7 @@ impl Leases {
         Some(now.since(state.last_other_leader(requester).map_or(uncertain_until, |seen| seen.max(uncertain_until))))
     }
 
-    /// On a leader: whether polling the voters could still shorten its wait for inherited leases.
+    /// On a leader: whether polling the voters could still shorten the wait for earlier leaders' leases to expire.
     pub fn should_poll_voters(&self, now: BootTime) -> bool {
         let state = self.state.lock();
         let is_waiting = |since: BootTime| now < since.plus(state.inherited_length());
@@ -157,7 +157,7 @@ impl Leases {
     pub fn bound_previous_leases(&self, self_id: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         if state.leader_since.is_some()
-            // Its own response counts towards the majority, so its own history must be known too.
+            // The leader counts itself towards the majority, so it must also know which leaders it has confirmed.
             && let Some(uncertain_until) = state.uncertain_until
         {
             let last = state.last_other_leader(self_id).max(Some(uncertain_until.max(at)));
@@ -201,7 +201,8 @@ impl Leases {
     /// Records a grant that lasts for `remaining` from the time `sent`.
     pub fn on_granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
         let mut state = self.state.lock();
-        // A grant requested before the surrender may predate the verdict, and must not restore the lease.
+        // A grant requested before the lease was relinquished may predate the declaration that this node is down, so it
+        // must not restore the lease.
         let is_void = state.relinquished.is_some_and(|(_, at)| sent < at);
         if !remaining.is_zero() && !is_void {
             // Counting from `sent` makes the lease end here no later than on the leader, whatever the network delay.
@@ -257,7 +258,7 @@ impl Leases {
         // nodes get a grace period to renew with this leader.
         let last = state.previous_leader_bound.map_or(since, |last| last.min(since));
         let grace_end = since.plus(limits::NEW_LEADER_GRACE);
-        // Without a quorum this leader could grant nothing, so give the others time to renew.
+        // This leader could grant no leases while it lacked a quorum, so give the other nodes time to renew.
         let regained_grace_end = state.quorum_regained_at.map(|at| at.plus(state.length));
         let grace_end = grace_end.max(regained_grace_end.unwrap_or(since));
         let inherited = last.plus(state.inherited_length()).max(grace_end);

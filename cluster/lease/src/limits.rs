@@ -21,18 +21,20 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(25);
 /// Heartbeat silence after which the peer's host is probed.
 pub const PROBE_AFTER: Duration = Duration::from_millis(125);
 
-/// A node is reported when neither it nor its host has responded for this long. Covers a 200 ms pause, one
-/// [`HEARTBEAT_INTERVAL`] before it and one probe after it.
+/// A node is reported as silent when neither it nor its host has responded for this long. This tolerates a 200 ms
+/// pause, plus one [`HEARTBEAT_INTERVAL`] before it and one probe after it.
 pub const HOST_TIMEOUT: Duration = Duration::from_millis(235);
 /// Unanswered probes required before a host counts as unreachable.
 pub const PROBES_MIN: u32 = 8;
-/// The last unanswered probe must have been sent this far into the silence, so that it follows a 200 ms pause.
+/// A host counts as unreachable only if a probe sent at least this long after its last response went unanswered, so
+/// that a 200 ms pause is not mistaken for a failure.
 pub const LAST_PROBE_MIN: Duration = Duration::from_millis(225);
 
 /// Heartbeat silence after which a node is reported even though its host responds. Heartbeats have a dedicated thread,
 /// so they continue while the node is merely busy.
 pub const HANG_TIMEOUT: Duration = Duration::from_millis(500);
-/// Heartbeat ticks that the reporting node must itself have run during [`HANG_TIMEOUT`].
+/// The heartbeat ticks that the reporting node must have run during [`HANG_TIMEOUT`], to show that it was not stalled
+/// itself.
 pub const TICKS_MIN: u32 = 12;
 
 /// Peers pre-warm a failover this long before a node can be reported, which is enough for hundreds of calls. A process
@@ -46,13 +48,14 @@ pub const ACK_LEASE: Duration = Duration::from_millis(200);
 // A wall clock jump can make a heartbeat appear one `HEARTBEAT_INTERVAL` older than it is.
 const _: () = assert!(ACK_LEASE.as_millis() + HEARTBEAT_INTERVAL.as_millis() < HOST_TIMEOUT.as_millis());
 
-/// How long a voter may report a node after the node's last permit. By then the leader's lease is about to expire
-/// anyway.
+/// How long a node's permit entitles a voter to report it as silent. After this time, the lease from the leader is
+/// about to expire anyway.
 pub const PERMIT_TTL: Duration = Duration::from_millis(1_000);
 
-/// Hold-down after a detected crash, during which messages from the process are ignored because they may still have
-/// been in flight. A later message shows a false positive: a firewall's REJECT looks like a closed port.
+/// After a detected crash, messages from the process are ignored for this long, because they may have been in flight. A
+/// later message means that the detection was a false positive, as when a firewall's REJECT looks like a closed port.
 pub const CRASH_HOLD_DOWN: Duration = Duration::from_secs(2);
 
-/// Tolerated clock skew. A node that is further from the majority raises an alarm and may not lead.
+/// The tolerated clock skew. A node whose clock differs from the majority's by more raises an alarm and must not be the
+/// leader.
 pub const CLOCK_OFFSET_MAX_MS: i64 = 500;

@@ -15,8 +15,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// The highest feature level that this binary supports. It is incremented when `apply` changes its results, or when a
-/// command, row or peer message gets a format that older binaries cannot read. Nothing of a level is written or applied
-/// until a committed command has activated it.
+/// command, row or peer message gets a format that older binaries cannot read. A level's new formats and behaviour stay
+/// unused until a committed command activates that level.
 pub const FEATURE_LEVEL: u32 = 3;
 
 /// A node's 1-based number, as in its certificate and node file.
@@ -311,7 +311,7 @@ impl Rows for NoRows {
     fn delete(&mut self, _: Table, _: &[u8]) {}
 }
 
-/// The rows as `apply` sees them: committed rows, overlaid with the writes of this batch.
+/// The store as seen by `apply`: the committed rows, overlaid with the current batch's writes.
 pub trait Rows: RowsRead {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>);
 
@@ -330,7 +330,7 @@ pub trait Rows: RowsRead {
         let _ = (table, key);
     }
 
-    /// Marks the start of an entry, for [`Rows::rollback`].
+    /// Sets a savepoint at the start of a log entry, to which [`Rows::rollback`] can return.
     fn savepoint(&mut self) {}
 
     /// Discards the writes since the last savepoint. False if unsupported, which makes a panic in `apply` fatal.
@@ -349,12 +349,12 @@ pub struct EntryMeta {
     pub stamp_ms: u64,
 }
 
-/// Identifies one request of one proposer, so that a retry is recognised.
+/// Uniquely identifies a request, so that retries can be deduplicated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
     pub node: NodeNumber,
     pub incarnation: IncarnationNumber,
-    /// Counts the requests of that incarnation, from 1.
+    /// The request's sequence number within that incarnation, starting at 1.
     pub sequence: u64,
 }
 
@@ -438,9 +438,9 @@ pub trait Proposer: Send + Sync + 'static {
         self.propose(command, deadline)
     }
 
-    /// Like [`Proposer::propose`], for a leader's command that must commit before calls have audio again. It bypasses
-    /// batching under load. If this node is no longer the leader, the outcome is [`Outcome::NoQuorum`], even if there
-    /// is a new leader.
+    /// Like [`Proposer::propose`], for a command from the leader that must commit before audio can be restored to
+    /// calls. It bypasses batching under load. If this node is no longer the leader, the outcome is
+    /// [`Outcome::NoQuorum`], even if there is a new leader.
     fn propose_urgent(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }

@@ -1,8 +1,10 @@
-//! Cluster time between Raft and the state machine: the date is an entry's stamp plus a replicated offset.
+//! The cluster clock, shared by Raft and the state machine. Wall-clock time is a log entry's timestamp plus a
+//! replicated offset.
 
 use serde::{Deserialize, Serialize};
 
-/// The longest gap that is accepted as downtime, in ms. Five days cover the Easter holidays.
+/// The longest gap in time that is accepted as cluster downtime, in ms. Five days cover a shutdown over the Easter
+/// holidays.
 pub const OUTAGE_MS_MAX: u64 = 5 * 86_400_000;
 
 /// The time of the last applied entry.

@@ -1,7 +1,7 @@
 //! The CAs that a node trusts, and the steps of a CA rotation.
 //!
-//! Invariant: before and after any step, each set trusts the other's signer. Nodes that are one step apart can
-//! therefore connect.
+//! Invariant: the CA sets before and after any step each trust the other's signing CA. Nodes that are one step apart
+//! can therefore connect.
 
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +36,8 @@ pub struct CaSet {
     pub next: Option<Ca>,
     /// Still trusted, but no longer signs.
     pub previous: Option<Ca>,
-    /// Keys of admin tokens, each with the first renewal that uses it, oldest first.
+    /// The keys from which admin tokens are derived, oldest first. Each is paired with the first renewal count that
+    /// uses it.
     admin_keys: Vec<(u64, [u8; 32])>,
 }
 
@@ -46,8 +47,8 @@ pub enum CaStep {
     Stage {
         /// Its lifetime.
         days: u32,
-        /// Renewals of the admin token so far. Later tokens get a new key: otherwise the holder of an old data
-        /// directory could compute them, and invite a node to obtain the new CA.
+        /// How many times the admin token has been renewed. Later tokens are derived from a new key; otherwise anyone
+        /// with a copy of an old data directory could compute them, and join a node to obtain the new CA.
         admin_renewals: u64,
     },
     /// Signs with the next CA.
@@ -127,7 +128,7 @@ mod tests {
         identity::new("lab", 1, ([127, 0, 0, 1], 7_400).into()).expect("valid")
     }
 
-    /// The steps happen in 1970, so the new CAs have long expired.
+    /// Applies `steps` at time zero (1970), so the CAs that they generate have long expired.
     fn after_steps(identity: &Identity, steps: &[CaStep]) -> Identity {
         steps
             .iter()

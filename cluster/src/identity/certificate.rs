@@ -107,8 +107,8 @@ impl NodeKey {
 pub enum SanFormat {
     /// As `iPAddress` entries (RFC 5280 §4.2.1.6).
     Standard,
-    /// Also as `dNSName` entries. Some phones match the server address only against those: the ones with Mbed TLS
-    /// before 3.5, such as linphone.
+    /// Also as `dNSName` entries, because phones that use Mbed TLS before 3.5, such as linphone, match the server
+    /// address only against those.
     AlsoAsDnsNames,
 }
 

@@ -227,7 +227,7 @@ impl Identity {
     /// Issues a join token and returns it with the hash of its secret. The cluster accepts the token once that hash is
     /// committed.
     pub(crate) fn issue_token(&self, members: Vec<(NodeNumber, String)>, expires_ms: u64) -> (JoinToken, [u8; 32]) {
-        // Pinning a staged CA lets the token outlive the rotation.
+        // Pin the staged CA if there is one, so that the token stays valid after the rotation.
         let cas = self.cas();
         let newest = cas.next.unwrap_or(cas.active);
         let token = JoinToken {

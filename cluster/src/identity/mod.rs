@@ -59,7 +59,8 @@ pub struct Identity {
     pub founder: bool,
     /// Members known when the identity was written, to find the cluster at first start.
     pub seeds: Vec<(NodeNumber, String)>,
-    /// Initial certificate of the node, DER. Connections use rotating ones; older versions need this.
+    /// The node's initial certificate, DER. Connections use regularly reissued certificates instead, but older versions
+    /// still need this one.
     pub(crate) certificate: Vec<u8>,
     /// Private key of the node, PKCS #8 DER.
     pub(crate) key: Vec<u8>,
@@ -67,7 +68,7 @@ pub struct Identity {
     authority: Vec<u8>,
     /// Private key of the founding CA, PKCS #8 DER. It remains the root of [`Self::derive_key`] after a rotation.
     authority_key: Vec<u8>,
-    /// The CAs that replace it, from the first rotation on.
+    /// The CAs that have replaced the founding CA; `None` before the first rotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     rotated: Option<CaSet>,
 }

@@ -1,9 +1,10 @@
-//! The change journal: which rows each applied batch wrote or deleted, for consumers that keep a derived copy.
+//! The change journal records which rows each applied batch wrote or deleted, for consumers that keep a derived copy.
 //!
-//! It is local to the node and holds keys, not values. Records are named by log index, so a cursor is valid on every
-//! node, although nodes batch entries differently.
+//! It is local to the node and holds keys, not values. Records are keyed by log index, so a cursor is valid on every
+//! node, even though nodes batch entries differently.
 //!
-//! Invariant: every change after the floor is in a record at or after its own index, written atomically with the rows.
+//! Invariant: every change after the floor (the index up to which records have been discarded) appears in a record with
+//! the same or a later index. That record is written atomically with the rows.
 
 mod view;
 mod writer;
@@ -23,10 +24,12 @@ use crate::{Cluster, StoreError};
 
 /// Key of the [`Header`], in `local`.
 const HEADER: &[u8] = b"journal-header";
-/// Key of the index of the last record that a wipe deleted. Only the apply thread may write the header.
+/// Key that stores the index of the last record deleted by a wipe. It is separate from the header, which only the apply
+/// thread may write.
 const WIPED: &[u8] = b"journal-wiped";
 
-/// A log entry's position. The leader distinguishes entries that have the same index before and after `recover`.
+/// A log entry's position. It includes the entry's leader, because after `recover` a different entry may have the same
+/// index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     pub index: u64,
@@ -48,7 +51,7 @@ impl Cluster {
         JournalView::take(&self.core.store, self.core.group)
     }
 
-    /// Watches the lowest cursor that has seen all journalled changes.
+    /// Watches the journal head: the lowest cursor at which a consumer has seen every journalled change.
     pub fn journal_head(&self) -> watch::Receiver<u64> {
         self.core.outputs.journal_head.subscribe()
     }
@@ -60,7 +63,8 @@ impl Cluster {
 
 #[derive(Default, Serialize, Deserialize)]
 struct Header {
-    /// The last incarnation that maintained the journal. A gap means that a version without one may have run.
+    /// The last incarnation that maintained the journal. If incarnations were skipped, a version without journal
+    /// support may have run in between.
     incarnation: u64,
     /// The numbers of the journalled tables.
     tables: Vec<u8>,
@@ -76,7 +80,7 @@ struct Header {
 struct Record {
     index: u64,
     previous: u64,
-    /// The bytes of all earlier records, including deleted ones.
+    /// The total size in bytes of all earlier records, including deleted ones.
     offset: u64,
     /// For each row: the table's number, the key's length in four bytes, and the key.
     body: Vec<u8>,
@@ -122,13 +126,13 @@ impl Record {
 
     /// The offset of the next record.
     fn end(&self) -> u64 {
-        /// The key, the two numbers and the checksum.
+        /// The overhead of a record: its key, `previous`, `offset` and the checksum.
         const FRAME_BYTES: u64 = 40;
         self.offset + self.body.len() as u64 + FRAME_BYTES
     }
 }
 
-/// Deletes the records with changes up to `upto`, whose keys may name an erased person.
+/// Deletes the records with changes up to `upto`, because their keys may identify a person whose data has been erased.
 pub(crate) fn wipe(store: &Store, upto: u64) -> Result<(), StoreError> {
     let snapshot = store.db().snapshot();
     let nearest = |direction| records(store, &snapshot, upto, direction).next().transpose();

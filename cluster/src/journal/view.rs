@@ -16,8 +16,8 @@ use crate::store::{Family, Store, decode, verify_checksum, walk_rows};
 /// The keys of written or deleted rows.
 pub type ChangedKeys = BTreeMap<Table, BTreeSet<Vec<u8>>>;
 
-/// A snapshot of the store. A failed read fences the node and returns nothing, so call [`Self::check`] before acting
-/// on the rows.
+/// A snapshot of the store. A failed read fences the node and returns an empty result, so call [`Self::check`] before
+/// acting on the rows.
 pub struct JournalView<'a> {
     store: &'a Store,
     group: GroupId,
@@ -59,11 +59,13 @@ impl<'a> JournalView<'a> {
         let first = leaders.rfind(|first| first.index <= seen.index);
         cursor >= self.header.floor
             && seen.index <= self.position.index
-            // After `recover`, the same index may hold a different entry, which only its leader reveals.
+            // After `recover`, the same index may hold a different entry, which can be detected only by comparing
+            // leaders.
             && first.is_some_and(|first| first.leader == seen.leader)
     }
 
-    /// The rows that changed after `cursor`, in whole batches until there are `limit`, and the next cursor.
+    /// Returns the keys of the rows that changed after `cursor`, and the next cursor. Whole batches are read until
+    /// there are at least `limit` keys.
     pub fn changes(&self, cursor: u64, limit: usize) -> (ChangedKeys, u64) {
         let (mut keys, mut count) = (ChangedKeys::new(), 0);
         for record in records(self.store, &self.snapshot, cursor + 1, Direction::Forward) {
@@ -127,7 +129,8 @@ impl RowsRead for JournalView<'_> {
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
         let mut options = ReadOptions::default();
         options.set_snapshot(&self.snapshot);
-        // A backfill must not evict the blocks that calls need.
+        // Full table scans, as in a backfill, bypass the block cache so that they do not evict blocks needed for call
+        // processing.
         options.fill_cache(!prefix.is_empty());
         let rows = walk_rows(self.store, self.group, options, table, prefix, after);
         self.latch(rows.take(limit).collect()).unwrap_or_default()

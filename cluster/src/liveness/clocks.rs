@@ -47,8 +47,8 @@ impl ClockConverter {
         }
     }
 
-    /// Converts `at`; the result may be too early. `None` when `at` is too long ago for any
-    /// lease.
+    /// Converts `at` to boot time; the result may be too early, but never too late. `None` if `at` is so old that any
+    /// lease based on it has expired.
     pub fn to_boot_time(&self, at: TokioInstant) -> Option<BootTime> {
         let older = self.older;
         (at >= older.monotonic).then(|| older.boot.plus(at - older.monotonic))

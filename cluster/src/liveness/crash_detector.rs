@@ -95,7 +95,8 @@ pub struct WatchIdentity {
     pub key: [u8; 32],
     /// Produces and consumes the heartbeats of its connections.
     pub heartbeats: Arc<HeartbeatTracker>,
-    /// Signalled when a connection without heartbeats closes. Heartbeat connections then check for their own close.
+    /// Signalled when a connection without heartbeats closes. The heartbeat connections then check whether they have
+    /// been closed too.
     pub closed: watch::Sender<()>,
 }
 
@@ -301,10 +302,10 @@ enum DialResult {
     Unreachable,
 }
 
-/// A connection that ended, after which the probe was inconclusive.
+/// A lost connection for which the reconnect probe was inconclusive.
 ///
-/// The peer may still have crashed: a busy kernel can close a dead process's listener long after its
-/// connections, and drops a SYN that races with that close.
+/// The peer may still have crashed: a busy kernel can close a dead process's listener long after its connections, and
+/// drops a SYN that races with that close.
 struct Unconfirmed {
     address: SocketAddr,
     incarnation: IncarnationNumber,
@@ -353,7 +354,8 @@ impl Watcher {
                 DialResult::Rejected => {
                     rejections = rejections.saturating_add(1);
                     self.peers.mark_suspect(node);
-                    // The node may have evicted us only because unauthenticated connections took all its slots.
+                    // Back off only after many rejections: the peer may have dropped us merely because unauthenticated
+                    // connections filled its slots.
                     let delay = match rejections.checked_sub(REJECTIONS_BEFORE_BACKOFF) {
                         Some(excess) => rejection_backoff(excess),
                         None => limits::WATCH_REDIAL_INTERVAL,
@@ -438,8 +440,8 @@ impl Watcher {
         let _ = self.crashes.try_send(node);
     }
 
-    /// Reconnects until the result is conclusive. An exiting process closes its connections before its listener, so a
-    /// reset proves nothing, but the next attempt will.
+    /// Reconnects until the result is conclusive or the probe times out. An exiting process closes its connections
+    /// before its listener, so a reconnect may be reset. That is inconclusive, and is retried.
     async fn probe(&self, node: NodeNumber, address: SocketAddr, incarnation: u64) -> Probe {
         let reconnect = async {
             loop {

@@ -66,7 +66,8 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
     .await
     .into_iter()
     .filter(|(voter, position)| match position {
-        // The node numbers are swapped so that the lower one ranks first among equal logs.
+        // Compare logs first. The node numbers are swapped in the tuples so that, among equal logs, the lower number
+        // ranks first.
         Ok(Position(peer_last)) => (*peer_last, core.node) > (local_last, *voter),
         // If a live survivor is slow to respond, the node number decides instead, so that two slow survivors do not
         // both rank first.
@@ -80,7 +81,7 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
 }
 
 pub(super) async fn campaign(core: &Core, Candidacy { vote, rank }: Candidacy) {
-    // Even a zero-length sleep lasts until the next millisecond.
+    // The first candidate skips the sleep, because even a zero-length one lasts until the next millisecond.
     if rank > 0 {
         // The candidate before this one may learn of the failure a round trip later, and its request takes time too.
         let stagger = limits::ELECTION_STAGGER + 2 * core.round_trip();

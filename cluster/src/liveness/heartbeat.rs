@@ -70,7 +70,8 @@ pub async fn exchange_heartbeats(
         let mut is_reply = false;
         while let Some(waited) = socket.read(&mut buffer)? {
             is_reply |= process_frames(&mut buffer, waited, endpoints, tracker)?;
-            // One read is enough unless stale heartbeats have queued up, and those enable the wake-up below.
+            // On a tick, one read is enough. If stale heartbeats have queued up, the next outgoing heartbeat is urgent,
+            // which enables wake-ups below so that the rest are read.
             if is_tick {
                 break;
             }
@@ -191,7 +192,7 @@ pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
                     }
                     was_silent = is_silent;
                     if is_silent {
-                        // Enough probes have gone unanswered, and the failover needs the CPU.
+                        // Probe less often: the peer already counts as silent, and the failover needs the CPU.
                         probe_ticks.reset_after(limits::HEARTBEAT_INTERVAL);
                     }
                     if let Some(address) = address

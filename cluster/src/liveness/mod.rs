@@ -1,12 +1,18 @@
 //! Failure detection: whether peers are alive and whether this node may act.
 //!
-//! There are three sources. `crash_detector` uses a plain TCP connection to distinguish a confirmed crash from a
-//! suspected one. Heartbeats on that connection (`heartbeat`) let a majority of voters agree that a node is silent and
-//! may not act (`silence`). The fallback is expiry of the leader's lease (`strowger_lease`). `election` replaces a dead
-//! or silent leader immediately; `previous_leases` lets a new leader bound the leases granted by earlier leaders.
+//! Failures are detected in three ways:
 //!
-//! Invariant: a node that may still act is never reported as `Dead`, unless a firewall rejects connections on its
-//! behalf. Such a node gets no lease during the hold-down, and its next message after that clears the verdict.
+//! - `crash_detector` uses a plain TCP connection to distinguish a confirmed crash from a suspected one.
+//! - Heartbeats on that connection (`heartbeat`) let a majority of voters agree that a node is silent and may no longer
+//!   act (`silence`).
+//! - As a fallback, the lease granted by the leader expires (`strowger_lease`).
+//!
+//! `election` replaces a dead or silent leader immediately, and `previous_leases` lets a new leader bound the leases
+//! granted by earlier leaders.
+//!
+//! Invariant: a node that may still act is never reported as `Dead`, unless a firewall rejects connections to it, which
+//! looks like a crash. Such a node gets no lease during the hold-down, and its first message after that marks it alive
+//! again.
 
 pub mod clocks;
 pub mod crash_detector;
@@ -126,7 +132,7 @@ impl Peers {
 
     /// Records that this incarnation of `node` has exited.
     pub fn mark_dead(&self, node: NodeNumber, incarnation: IncarnationNumber) {
-        // The node has already restarted, and the verdict must not hit its new incarnation.
+        // The node has already restarted, so its new incarnation must not be marked dead.
         if self.incarnation(node) > incarnation {
             return;
         }
@@ -140,8 +146,8 @@ impl Peers {
             // The lease has expired, but the process may still be running.
             certain: false,
         };
-        // The leader repeats this call on every check. Restarting the hold each time would deny the node a lease
-        // forever.
+        // The leader calls this on every check. Record only the first expiry, since restarting `DECLARE_DOWN_HOLD` each
+        // time would deny the node a lease forever.
         if !matches!(self.liveness(node), Some(Liveness::Dead { .. })) {
             self.expired_since.lock().insert(node, Instant::now());
         }

@@ -88,17 +88,17 @@ pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime
 pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
     let is_undecided = || !matches!(core.liveness(node), Liveness::Dead { .. });
     while is_undecided() && core.heartbeats.is_silent(node, BootTime::now()) {
-        // Taken before the poll, so that a lease granted while it runs voids the reports.
+        // Record the time before the poll, so that a lease granted during the poll invalidates the reports.
         let (term, polled_at) = (core.leader_term(), BootTime::now());
         if term.is_some() {
-            // The reports hold only against this leader's own grants. If the term has changed, another leader may have
-            // granted a lease.
+            // The reports are checked only against this leader's own grants. If the term has changed, another leader
+            // may have granted the node a lease.
             if is_reported(&core, node).await && core.leader_term() == term && core.peers.mark_reported(node, polled_at)
             {
                 return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
             }
         } else if core.leader() == Some(node) {
-            // Concurrently, which saves a round trip.
+            // Poll the voters and rank the candidates concurrently, to save a round trip.
             let results = tokio::join!(is_reported(&core, node), election::candidacy(&core, node));
             if let (true, Some(candidacy)) = results {
                 election::campaign(&core, candidacy).await;

@@ -28,7 +28,7 @@ use crate::store::{Family, Store, StoredRows, decode, encode, verify_checksum};
 /// After this many bytes of rows a new store is flushed, so that memory use stays small.
 const FLUSH_BYTES: usize = 256 << 20;
 
-/// The initial commands are spread over several entries, since each can allocate only 65,536 IDs.
+/// The initial commands are spread over several log entries, since one entry can allocate only 65,536 IDs.
 const COMMANDS_PER_ENTRY: usize = 16;
 
 pub struct BootstrapSource<'a> {
@@ -36,9 +36,9 @@ pub struct BootstrapSource<'a> {
     pub identity: &'a Identity,
     /// The path of a [`crate::online_copy::RowsFile`].
     pub rows: &'a Path,
-    /// The position in the other cluster's log at which the copy was taken.
+    /// The log position in the source cluster at which the copy was taken.
     pub position: CopyPosition,
-    /// Further rows, which replace those of the file.
+    /// Additional rows, which override rows with the same key in the file.
     pub added: &'a [(Table, Row)],
     pub initial_commands: &'a [Vec<u8>],
 }
@@ -63,8 +63,8 @@ pub fn bootstrap_from(
     while let Some(chunk) = reader.next().map_err(io_error)? {
         let mut batch = WriteBatch::default();
         for (key, value) in chunk.rows {
-            // Join tokens, node numbers and removed nodes belong to the other cluster. Skip them,
-            // and rows of groups that this version does not know.
+            // Skip join tokens, node numbers and removed nodes, which belong to the source cluster. Also skip rows of
+            // Raft groups that this version does not know.
             let Some((table, row)) = keys::parse_row(group, &key) else {
                 continue;
             };
@@ -133,7 +133,8 @@ pub struct Recovery {
 /// A dry run of [`recover`].
 ///
 /// # Errors
-/// [`OpenError`] as for a start; [`OpenError::Raft`] if this node is already the only member, or not a member.
+/// The same [`OpenError`]s as at node startup, or [`OpenError::Raft`] if this node is already the only member or is not
+/// a member.
 pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
@@ -141,12 +142,11 @@ pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
     Ok(StoppedNode::read(&store, &identity)?.recovery)
 }
 
-/// Makes the stopped node in `data_dir` the only voter of its cluster. The other members are
-/// removed, as by `remove`, and may return only with empty data. `commands` are committed in the
-/// same step.
+/// Makes the stopped node in `data_dir` the only voter of its cluster. The other members are removed, and may rejoin
+/// only with an empty data directory. `commands` are committed in the same step.
 ///
 /// # Errors
-/// As for [`preview_recovery`]; then nothing is changed.
+/// The same as [`preview_recovery`]. On error, nothing is changed.
 pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
@@ -299,7 +299,7 @@ impl<'a> LogAppender<'a> {
         self.append(batch, EntryPayload::Normal(EntryData(Arc::new(payload))));
     }
 
-    /// Writes the vote that belongs to the new entries. The next election raises the term.
+    /// Stores a vote for the term of the appended entries. The next election raises the term.
     fn write_vote(&self, batch: &mut WriteBatch) {
         let vote = Vote::new(self.leader.term, self.leader.node_id);
         let key = keys::log_meta(self.group, VOTE);

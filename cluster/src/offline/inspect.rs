@@ -21,7 +21,7 @@ use crate::raft::{Entry, LogId, Vote};
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, StoredRows, decode, verify_checksum};
 
-/// Findings that are listed; further ones are only counted.
+/// The maximum number of findings to list. Further ones are only counted.
 const FINDINGS_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -31,9 +31,9 @@ pub struct Replay {
 /// Which rows of a replay to read.
 #[derive(Clone, Copy, Debug)]
 pub enum AsOf {
-    /// Those of the last [`Replay::commit`].
+    /// The rows as of the last [`Replay::commit`].
     Committed,
-    /// Those after the last applied entry.
+    /// The rows as of the last applied entry, including pending writes.
     Applied,
 }
 
@@ -44,7 +44,7 @@ impl Replay {
         Ok(Self::new(StoredRows::new(store, GroupId::FIRST), machine))
     }
 
-    /// Starts from a stopped node's rows. They are read-only, so it cannot commit.
+    /// Starts from a stopped node's rows. That store is read-only, so this replay cannot be committed.
     pub fn from_stopped_node(node: &RawStore, machine: Box<dyn Machine>) -> Self {
         Self::new(StoredRows::new(node.store.clone(), GroupId::FIRST), machine)
     }
@@ -74,10 +74,10 @@ impl Replay {
         self.machine.unsupported_level(&[]).map_or(Ok(()), |level| Err(StoreError::UnsupportedLevel(level).to_string()))
     }
 
-    /// Applies an entry. Its writes stay pending.
+    /// Applies an entry. Its writes stay pending until [`Replay::commit`].
     ///
     /// # Errors
-    /// It panics, reads a corrupt row, or needs a newer feature level.
+    /// Fails if the state machine panics, reads a corrupt row, or needs a newer feature level.
     pub fn apply(&mut self, entry: &LogEntry) -> Result<(), String> {
         if let Some(level) = self.machine.unsupported_level(&entry.proposals) {
             return Err(StoreError::UnsupportedLevel(level).to_string());
@@ -130,8 +130,8 @@ impl Replay {
 }
 
 impl RawStore {
-    /// The log entries that the rows do not reflect. The stored commit index lags, so any of them may have
-    /// been acknowledged.
+    /// The log entries that have not been applied to the rows yet. The stored commit index can lag, so any of them may
+    /// have been acknowledged.
     ///
     /// # Errors
     /// [`StoreError`] if the log is corrupt, has a gap or is in an older format.

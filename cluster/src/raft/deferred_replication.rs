@@ -1,8 +1,8 @@
 //! Deferred replication to followers that are not needed for a quorum.
 //!
-//! An entry is committed once a majority has it, so the slowest followers are *spare*: no commit waits for their ack.
-//! Under load, a spare follower gets several entries in one request and syncs its disk once for all of them. If an
-//! entry is not committed within [`limits::SPARE_TIMEOUT`], the follower is needed after all, and its backlog is
+//! An entry is committed once a majority has it, so no commit waits for the slowest followers. These are called
+//! *spare*. Under load, a spare follower gets several entries in one request and syncs its disk once for all of them.
+//! If an entry is not committed within [`limits::SPARE_TIMEOUT`], the follower is needed after all, and its backlog is
 //! flushed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +22,9 @@ pub type Request = AppendEntriesRequest<Types>;
 
 /// Each node's match index: the last entry that it is known to have on disk. Cheap to clone.
 ///
-/// openraft commits an entry shortly after the ack that completes a majority. An ack that arrives in between was not
-/// needed either, which only these indexes can reveal. They are never used to commit anything.
+/// openraft advances its commit index shortly after a majority has acknowledged an entry. A follower whose ack arrives
+/// in that gap is spare too, but the commit index does not show it yet, whereas these indexes do. They are never used
+/// to commit anything.
 #[derive(Clone, Default)]
 pub struct MatchIndexes(Arc<Mutex<MatchState>>);
 
@@ -40,7 +41,7 @@ impl MatchIndexes {
         *self.0.lock() = MatchState { voters, matched };
     }
 
-    /// `node` has the entries up to `last`.
+    /// Records that `node` has stored the entries up to index `last`.
     pub fn record(&self, node: NodeNumber, last: u64) {
         self.0.lock().matched.insert(node, last);
     }
@@ -77,7 +78,7 @@ pub struct Backlog {
     request: Request,
     /// When the follower fell behind.
     since: Instant,
-    /// Since when the backlog has continuously held an uncommitted entry.
+    /// The start of the period in which the backlog has continuously held an uncommitted entry.
     uncommitted_since: Option<Instant>,
     bytes: usize,
 }

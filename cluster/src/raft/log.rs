@@ -30,7 +30,7 @@ pub const PURGED: u8 = b'p';
 /// Log metadata key of the committed log ID.
 pub const COMMITTED: u8 = b'c';
 
-/// The log of one group. Cheap to clone. It is also its own reader.
+/// The log of one Raft group. It also serves as openraft's log reader. Cheap to clone.
 #[derive(Clone)]
 pub struct LogStore {
     shared: Arc<Shared>,
@@ -70,7 +70,8 @@ impl Cache {
         }
     }
 
-    /// Drops the oldest entries beyond the limits, but none that is not on disk yet.
+    /// Evicts the oldest entries until the cache is within its limits. Entries that are not on disk yet are never
+    /// evicted.
     fn trim(&mut self, flushed: u64) {
         while let Some(oldest) = self.entries.first_entry()
             && *oldest.key() <= flushed
@@ -174,7 +175,7 @@ impl LogStore {
         self.shared.state.lock().purged.map_or(0, |id| id.index)
     }
 
-    /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. Purged ones are skipped.
+    /// Reads the entries in `start..end`, up to `bytes_max` bytes but at least one entry. Purged entries are skipped.
     pub fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
         let entries = self.shared.entries(start, end, bytes_max);
         entries.inspect_err(|error| self.shared.store.error_latch().raise(error))
@@ -189,8 +190,8 @@ impl LogStore {
         self.shared.state.lock().size.purge_target()
     }
 
-    /// The vote, the last entry that is known to be committed and is on disk, and the last entry
-    /// of the log.
+    /// Returns the vote, the commit position (`None` if that entry is not on disk yet), and the ID of the last log
+    /// entry.
     pub fn positions(&self) -> (Option<Vote>, Option<LogId>, Option<LogId>) {
         let state = self.shared.state.lock();
         // The commit index can be ahead of this node's disk. Reporting an unsynced entry would look like data loss
@@ -290,8 +291,8 @@ impl Shared {
         state.cache.trim(flushed);
     }
 
-    /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. The newest come from
-    /// the cache, older ones from disk.
+    /// Reads the entries in `start..end`, up to `bytes_max` bytes but at least one entry. The newest come from the
+    /// cache, older ones from disk.
     fn entries(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
         if start >= end {
             return Ok(Vec::new());
@@ -398,9 +399,9 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(())
     }
 
-    /// Records the position in memory only. It is persisted with the next append, after the entries it covers, so a
-    /// crash may lose it. The applied position stored with the rows then usually provides the same information; entries
-    /// beyond both are still in the log and are committed again.
+    /// Records the commit position in memory only. It is persisted with the next append, so a crash may lose it. That
+    /// is safe: the applied position stored with the rows usually provides the same information, and any later entries
+    /// are still in the log and are committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.shared.state.lock().committed = committed;
         Ok(())

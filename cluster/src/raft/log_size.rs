@@ -8,7 +8,7 @@ use crate::core::Core;
 use crate::limits;
 use crate::ticker;
 
-/// Tracks the log's size, with a mark every few megabytes.
+/// Tracks the log's size in bytes, and records the entry index every few megabytes as a possible purge point.
 #[derive(Debug, Default)]
 pub struct LogSize {
     /// The size when the log was opened, plus the bytes written since.
@@ -20,7 +20,8 @@ pub struct LogSize {
 }
 
 impl LogSize {
-    /// A log with the entries after `purged` up to `last`, which are assumed to be of equal size.
+    /// Starts tracking an existing log of `bytes` bytes that holds the entries `purged + 1..=last`. They are assumed to
+    /// be of equal size.
     pub fn new(purged: u64, last: u64, bytes: u64) -> Self {
         let kept = bytes.min(limits::LOG_BYTES_RETAINED);
         let entries = u128::from(last.saturating_sub(purged));

@@ -268,7 +268,8 @@ impl Worker {
         }
     }
 
-    /// Applies and writes entries. Only replies of those that were written go into `written`.
+    /// Applies entries and writes their rows. `written` receives the replies of only those entries that were applied
+    /// successfully.
     fn apply(
         &mut self,
         entries: Vec<(Entry, Option<ApplyResponder<Types>>)>,
@@ -301,7 +302,8 @@ impl Worker {
         // If a corrupt row was read during apply, the whole batch must be discarded.
         self.check_latch()?;
         self.buffered += count;
-        // Only the overlay can be buffered. An internal command writes to `batch`, which would be lost.
+        // Only writes to the overlay can be buffered. An internal command writes directly to `batch`, which must
+        // therefore be written now.
         if !(only_machine_commands && result.is_ok() && self.may_buffer()) {
             self.write(batch)?;
         }
@@ -479,7 +481,7 @@ fn crash_point(name: &str) {
     }
 }
 
-/// The rows already are the snapshot, so building one only pins their position.
+/// openraft's snapshot builder. The stored rows serve as the snapshot, so building one only pins a view of them.
 pub struct Builder(Applier);
 
 impl RaftSnapshotBuilder<Types> for Builder {

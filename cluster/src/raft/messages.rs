@@ -1,5 +1,5 @@
-//! Raft messages whose wire format is ours, because openraft's own types change between releases while a rolling
-//! upgrade needs the same bytes.
+//! Raft messages with our own wire format. openraft's types change between its releases, but a rolling upgrade needs a
+//! stable encoding.
 
 use openraft::raft::{self, AppendError, AppendResult};
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,8 @@ impl From<raft::VoteRequest<Types>> for VoteRequest {
 }
 
 impl VoteRequest {
-    /// The wire format does not name the leader that authorised a transfer, so the voter's `own_vote` stands in.
+    /// Converts to openraft's request type. The wire format does not name the leader that authorised a leadership
+    /// transfer, so the receiver's `own_vote` is used instead.
     pub fn into_raft(self, own_vote: Vote) -> raft::VoteRequest<Types> {
         raft::VoteRequest {
             vote: self.vote,

@@ -89,8 +89,8 @@ impl PeerClient {
         })
     }
 
-    /// The end of the follower's log. Without it openraft bisects the whole log, at one round trip per probe, and
-    /// between distant sites that would dominate a failover.
+    /// Asks the follower where its log ends. Without this hint openraft bisects the whole log, at one round trip per
+    /// probe, which would dominate failover time between distant sites.
     async fn conflict_hint(&self, deadline: Duration) -> Option<ConflictHint<Types>> {
         let position = self.network.transport.rpc(self.target, StreamKind::Position, &(), deadline);
         let Position(last) = position.await.ok()?;
@@ -109,7 +109,8 @@ impl PeerClient {
         wire::send_frame(&mut send, &header).await.map_err(|error| stream_error(&error))?;
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = pin.next().await.map_err(|error| stream_error(&error))? {
-            // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
+            // Encode on a blocking thread. On Raft's only thread, encoding could delay heartbeats long enough to
+            // trigger an election, which would cancel the transfer.
             let encoding = task::spawn_blocking(move || crate::store::encode(&chunk));
             let bytes = encoding.await.map_err(|error| stream_error(&error))?;
             hasher.update(&bytes);
@@ -167,7 +168,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        // Entries may be large, and the peer must sync them. Neither is true for heartbeats.
+        // Allow more time for entries than for heartbeats: they may be large, and the peer must sync them to disk.
         let deadline = if rpc.entries.is_empty() {
             option.hard_ttl()
         } else {

@@ -1,8 +1,8 @@
 //! Snapshots: a pinned view of the rows on the sender, and a checksummed file on the receiver.
 //!
-//! The rows on disk already are the snapshot, so building one is free. When a peer needs it, a thread takes a RocksDB
-//! snapshot and reads it in bounded chunks. The receiver writes the chunks to a file, syncs it and installs from it, so
-//! that an interrupted installation can restart from the file. Sending is in `raft::network`, installing in
+//! The rows on disk serve as the snapshot, so building one costs nothing. When a peer needs it, a thread takes a
+//! RocksDB snapshot and reads it in bounded chunks. The receiver writes the chunks to a file, syncs it and installs
+//! from it, so that an interrupted installation can restart from the file. Sending is in `raft::network`, installing in
 //! `raft::machine`.
 
 use std::fs::File;
@@ -85,7 +85,8 @@ fn serve_view(
     let view = store.db().snapshot();
     let key = keys::internal_row(group, super::machine::APPLIED);
     let read_meta = || -> MetaResult {
-        // The marker is deleted together with the last write. While it exists, the rows are a mix of two positions.
+        // The installation marker is deleted with the last write of a snapshot installation. While it exists, the rows
+        // are inconsistent.
         if view.get_cf(store.family(Family::Local), keys::INSTALLING)?.is_some() {
             return Err(StoreError::Format { what: "the rows", reason: "a snapshot is being installed".to_owned() });
         }

@@ -1,12 +1,14 @@
-//! Replaces a stopped node's store with a snapshot of the leader's. The node stays a member, so its Raft promises must
-//! be preserved:
+//! Replaces a stopped node's store with a snapshot from the leader. The node stays a member, so Raft's durability
+//! guarantees must still hold for it:
 //!
-//! - **Entries.** The leader commits a barrier without this node, and takes the snapshot after it. The snapshot thus
-//!   has every entry that this node's acknowledgement can have helped to commit.
-//! - **Its vote.** A candidate stores its own vote before it requests others. So the highest vote of all other voters
-//!   is at least as high as any that this node granted. If a voter is unreachable, the old store must supply the vote.
+//! - **Log entries.** The leader commits a barrier entry without this node, and takes the snapshot after it. The
+//!   snapshot thus contains every entry that was committed with this node's acknowledgement.
+//! - **Vote.** A candidate stores its own vote before it requests others. So the highest vote among all other voters is
+//!   at least as high as any that this node granted. If a voter is unreachable, the vote must be recovered from the old
+//!   store.
 //!
-//! The old store is untouched until the new one is complete, and the next start runs the normal amnesia check.
+//! The old store is untouched until the new one is complete, and the next start runs the normal check for lost data
+//! (see `amnesia`).
 
 mod peers;
 pub(crate) mod source;
@@ -91,7 +93,7 @@ impl Repair<'_> {
             result
         };
         let result = result.await;
-        // Fails, as it should, if there is a copy to resume.
+        // This removes only an empty directory, so a partial copy is kept for the next run to resume.
         let _ = std::fs::remove_dir(staging_dir(&config.data_dir));
         result
     }
@@ -158,7 +160,8 @@ pub async fn report_failed_start(config: &ClusterConfig, error: &OpenError) {
     }
 }
 
-/// Locks the data directory. A fenced daemon exits when it sees the staging directory; a healthy one does not.
+/// Locks the data directory. Creating the staging directory first makes a fenced daemon exit and release its lock. A
+/// healthy daemon keeps running.
 async fn lock_data_dir(data_dir: &Path) -> Result<File, RepairError> {
     let until = Instant::now() + limits::REPAIR_TIMEOUT;
     stores::create_staging_dir(data_dir)?;
@@ -204,8 +207,8 @@ async fn fetch(peers: &Peers, checkpoint: &Checkpoint) -> Result<Option<Chunk>, 
     peers.request(checkpoint.source, &request).await
 }
 
-/// An incarnation and a vote that are no lower than any this node has used. `incarnations` is the count stored with its
-/// identity.
+/// Returns an incarnation and a vote that are at least as high as any this node has used. `incarnations` is the count
+/// stored with the node's identity.
 fn safe_incarnation_and_vote(
     probes: &Probes,
     mut voters: impl Iterator<Item = NodeNumber>,
@@ -215,7 +218,8 @@ fn safe_incarnation_and_vote(
     let peers = || probes.values().flatten();
     // Reusing an incarnation that a peer has seen would fail the amnesia check at the next start.
     let incarnation = peers().map(|peer| peer.incarnation).fold(incarnations.max(salvage.incarnation), u64::max);
-    // An older copy of the store may lack a vote.
+    // Trust the old store's vote only if it is from the latest incarnation, since an outdated copy of the store may
+    // lack a later vote.
     let local_vote = salvage.vote.filter(|_| salvage.incarnation == incarnation);
     if local_vote.is_none()
         && let Some(unreachable) = voters.find(|voter| !matches!(probes.get(voter), Some(Ok(_))))
@@ -241,7 +245,7 @@ mod tests {
             Ok(RepairPeer { is_leader: false, members: Vec::new(), votes: vec![Vote::new(term, 2)], incarnation: 4 })
         };
         let probes = Probes::from([(2, peer(7)), (3, peer(8)), (4, peer(7)), (5, Err(CallError::Timeout(5)))]);
-        // The last voter; the incarnation and term in the old store; the resulting term.
+        // Columns: highest voter ID, incarnation in the old store, term in the old store, expected term.
         for (last, incarnation, term, expected) in
             [(4, 0, None, Some(8)), (5, 0, None, None), (5, 3, Some(6), None), (5, 4, Some(9), Some(9))]
         {

@@ -1,4 +1,4 @@
-//! A stopped node's connections to its peers. It neither votes nor accepts entries over them.
+//! Peer connections of a node under repair. The node neither votes nor accepts log entries over them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

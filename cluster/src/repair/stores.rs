@@ -1,4 +1,5 @@
-//! The two stores of a repair: what can be salvaged from the old one, and the new one in the staging directory.
+//! The two stores involved in a repair: the old one, from which Raft state is salvaged, and the new one, which is built
+//! in the staging directory.
 
 use std::fs::{self, File};
 use std::io;
@@ -20,7 +21,7 @@ use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, StoredRows, encode, error_latch};
 use crate::{StoreError, amnesia};
 
-/// Key of the [`Checkpoint`], in `local`.
+/// Key of the [`Checkpoint`] in the `local` column family.
 const CHECKPOINT: &[u8] = b"repair";
 
 /// The directory of a requested or unfinished repair.
@@ -134,8 +135,8 @@ impl NewStore {
         StoredRows::new(self.store.clone(), GroupId::FIRST)
     }
 
-    /// Replaces the old store and deletes it, since erasure would not reach a leftover copy. The fence is lifted only
-    /// after the swap.
+    /// Swaps in the new store and deletes the old one, since data erasure would miss a leftover copy. The fence marker
+    /// is removed only after the swap.
     pub fn install(self, data_dir: &Path) -> Result<Checkpoint, StoreError> {
         let mut batch = WriteBatch::default();
         batch.delete_cf(self.store.family(Family::Local), CHECKPOINT);

@@ -20,9 +20,9 @@ const MARKER_FILE: &str = "fenced";
 #[derive(Default)]
 pub struct ErrorLatch {
     first: watch::Sender<Option<FenceReason>>,
-    /// Cancelled before a failed read returns, and by any other fence.
+    /// Cancelled when the node is fenced for any reason. On a read error, that happens before the read returns.
     pub(crate) fenced: CancellationToken,
-    /// Where the marker goes. Unset for offline tools, which change nothing.
+    /// The directory for the marker file. Unset for offline tools, which must not write to it.
     pub(crate) data_dir: OnceLock<PathBuf>,
 }
 
@@ -51,7 +51,7 @@ impl ErrorLatch {
             return;
         };
         let written = File::create_new(data_dir.join(MARKER_FILE)).and_then(|mut file| {
-            // On a full disk the file stays empty, which fences too.
+            // On a full disk the marker stays empty, but its existence is enough to fence the node.
             File::open(data_dir)?.sync_all()?;
             file.write_all(reason.to_string().as_bytes())?;
             file.sync_all()

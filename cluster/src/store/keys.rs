@@ -16,19 +16,19 @@ impl GroupId {
     pub const FIRST: Self = Self(1);
 }
 
-/// Counter of this node's incarnations, in `local`.
+/// Key in `local` for this node's incarnation counter.
 pub const INCARNATION: &[u8] = b"incarnation";
 
-/// Present while a snapshot is being installed, in `local`.
+/// Key in `local` that exists while a snapshot is being installed.
 pub const INSTALLING: &[u8] = b"installing";
 
-/// Present once peers have found that this node lost data it had acknowledged, in `local`.
+/// Key in `local` that exists once peers have detected that this node lost acknowledged data.
 pub const DATA_LOST: &[u8] = b"forgot";
 
-/// The log index up to which deleted data has been erased from this node's disk, in `local`.
+/// Key in `local` for the log index up to which deleted data has been erased from this node's disk.
 pub const WIPED: &[u8] = b"wiped";
 
-/// Prefix of the wipe markers, which list rows whose old versions must be erased, in `local`.
+/// Key prefix in `local` for wipe markers, each of which names a row whose old versions must be erased.
 pub const WIPE_MARKER_PREFIX: &[u8] = b"remains/";
 
 /// Key of the wipe marker for row `key` of `family`. An empty key means the whole family.
@@ -90,7 +90,7 @@ pub fn internal_row(group: GroupId, key: &[u8]) -> Vec<u8> {
     in_table(group, INTERNAL_TABLE, key)
 }
 
-/// Bytes of a row key before the machine's key.
+/// Length of the prefix (group and table) that precedes the state machine's key in a row key.
 pub const ROW_PREFIX: usize = 5;
 
 fn in_table(group: GroupId, table: u8, key: &[u8]) -> Vec<u8> {

@@ -90,8 +90,8 @@ impl Store {
     /// Like [`Self::open`], with a custom limit on open files.
     pub fn open_with(path: &Path, files_max: i32) -> Result<Arc<Self>, StoreError> {
         let mut options = options();
-        // Compaction takes a whole core for seconds, and no call waits for it, so its threads run at low priority. On a
-        // saturated host, erased data therefore stays in the files for longer.
+        // Compaction takes a whole core for seconds, and no phone call depends on it, so its threads run at low
+        // priority. On a saturated host, erased data therefore stays in the files for longer.
         let mut env = rocksdb::Env::new()?;
         env.lower_thread_pool_cpu_priority();
         options.set_env(&env);
@@ -286,8 +286,8 @@ impl Store {
 }
 
 fn options() -> Options {
-    // The manifest lists the first and last key of each file, and keys may contain phone numbers. These two settings
-    // rewrite it on every change, so that deleted files drop out of it immediately.
+    // RocksDB's manifest lists the first and last key of each file, and keys may contain phone numbers. These two
+    // settings rewrite the manifest on every change, so that the keys of deleted files disappear from it immediately.
     let parsed = Options::default().get_options_from_string("max_manifest_space_amp_pct=0");
     let mut options = parsed.unwrap_or_default();
     options.set_max_manifest_file_size(1);
@@ -301,7 +301,7 @@ fn options() -> Options {
     // One budget for the memtables of all column families, so that a burst of writes adds little memory.
     options.set_db_write_buffer_size(32 << 20);
     options.set_max_background_jobs(2);
-    // A writer usually waits for the log's fsync, which outlasts any spinning.
+    // Disable spin-waiting: a writer usually waits for the log's fsync, which takes longer than the spin.
     options.set_enable_write_thread_adaptive_yield(false);
     // By default RocksDB silently truncates the WAL at the first corrupt record, losing acknowledged entries after it.
     // This mode tolerates only an incomplete final record, which was never acknowledged.
@@ -313,7 +313,8 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
     Family::ALL.map(|family| {
         let mut options = Options::default();
         if family == Family::State {
-            // Most tables here are written near their previous write, so memtable insert hints pay off.
+            // In most of these tables, a write lands close to the previous key written, so memtable insert hints pay
+            // off.
             let hints = format!("memtable_insert_with_hint_prefix_extractor=capped:{}", keys::ROW_PREFIX);
             options = options.get_options_from_string(hints).unwrap_or_default();
         }

@@ -28,7 +28,8 @@ struct PendingWrite {
 pub struct Overlay {
     stored: StoredRows,
     written: BTreeMap<(Table, Vec<u8>), PendingWrite>,
-    /// Rows that were created and deleted again. A node that batched differently has stored them meanwhile.
+    /// Rows that were created and deleted within this batch. They still count as touched, because a node with different
+    /// batch boundaries may have stored them in between.
     transient: Vec<(Table, Vec<u8>)>,
     /// The tables of these writes.
     tables: Vec<Table>,
@@ -36,7 +37,7 @@ pub struct Overlay {
     to_wipe: BTreeSet<(Table, Vec<u8>)>,
     /// The number of the last savepoint.
     savepoint: u64,
-    /// The writes of earlier entries that were replaced since then.
+    /// Writes from before the last savepoint that have since been overwritten. A rollback restores them.
     undo: Vec<((Table, Vec<u8>), PendingWrite)>,
 }
 
@@ -217,7 +218,8 @@ impl Rows for Overlay {
     }
 
     fn rollback(&mut self) -> bool {
-        // `tables` and `to_wipe` keep their additions, which only cause an earlier write or a compaction.
+        // `tables` and `to_wipe` are not rolled back. At worst, their stale entries cause an earlier write or an extra
+        // compaction.
         self.written.retain(|_, row| row.savepoint != self.savepoint);
         self.written.extend(self.undo.drain(..));
         true

@@ -39,8 +39,8 @@ impl Threads {
         Ok(())
     }
 
-    /// Waits up to `timeout` for all threads to exit. False if one has not, which means that a handle to it still
-    /// exists.
+    /// Waits up to `timeout` for all threads to exit. Returns false if one is still running, which means that its
+    /// request channel is still open.
     #[must_use]
     pub fn join(&self, timeout: Duration) -> bool {
         let until = Instant::now() + timeout;

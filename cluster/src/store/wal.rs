@@ -14,7 +14,7 @@ use std::path::Path;
 const BLOCK_LEN: usize = 32 << 10;
 const HEADER_LEN: usize = 7;
 const SECTOR_LEN: usize = 512;
-/// Every value ends with a checksum of this length, so an intact write does not end in as many zeros.
+/// Every stored value ends with a checksum of this length, so this many trailing zeros indicate a torn write.
 const ZEROS_MIN: usize = 8;
 /// The record types that start a write: a complete one, and a first fragment.
 const START_TYPES: [u8; 2] = [1, 2];
@@ -87,7 +87,8 @@ mod tests {
 
     use super::super::{Family, Store};
 
-    /// Writes three values, damages the log, and reopens the store. Returns which values it has.
+    /// Writes three values, damages the WAL, and reopens the store. Returns which values survived, or `None` if the
+    /// store does not open.
     fn reopen_after(size: usize, damage: impl Fn(&mut [u8], usize)) -> Option<[bool; 3]> {
         let dir = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(dir.path()).expect("new");

@@ -1,5 +1,5 @@
-//! The first stream of a connection between members: each announces its build. Incompatible builds exchange nothing
-//! else, so no vote, log entry or snapshot passes between them.
+//! The build handshake, in which two members exchange build information on the first stream of a connection. If the
+//! builds are incompatible, the connection is not used, so no vote, log entry or snapshot passes between them.
 
 use std::collections::BTreeMap;
 
@@ -17,18 +17,19 @@ const INCOMPATIBLE: &str = "incompatible build";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BuildAnnouncement {
     pub build: Build,
-    /// The sender is part of a working majority, so in a conflict the receiver has to exit.
+    /// The sender is part of a working majority. If the builds are incompatible, the receiver is therefore the one that
+    /// must exit.
     pub has_lease: bool,
 }
 
 impl Transport {
-    /// The peers whose last connection was refused for their build.
+    /// The peers whose last connection was rejected because of an incompatible build.
     pub fn incompatible(&self) -> BTreeMap<NodeNumber, BuildAnnouncement> {
         let peers = self.peers.lock();
         peers.iter().filter_map(|(node, peer)| Some((*node, peer.state.lock().incompatible.clone()?))).collect()
     }
 
-    /// The dialling side. The error includes whether it was a rejection.
+    /// Runs the handshake on the dialling side. The error is a message and a flag that is true for a rejection.
     pub(super) async fn start_handshake(
         &self,
         node: NodeNumber,

@@ -122,14 +122,14 @@ struct DialFailure {
     backoff: Duration,
 }
 
-/// Backoff after a dial without a response. It is short because the peer may just be starting.
+/// Backoff after a connection attempt that got no response. It is short because the peer may just be starting.
 const REDIAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Maximum backoff before redialling a peer that rejected us.
 const REJECTION_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// Exponential backoff after this many consecutive rejections, less up to 20% jitter, so that nodes rejected together
-/// do not retry together.
+/// Exponential backoff after `rejections` consecutive rejections. Jitter shortens it by up to 20%, so that nodes
+/// rejected together do not retry together.
 pub fn rejection_backoff(rejections: u32) -> Duration {
     let nominal = Backoff::new(REDIAL_DELAY, REJECTION_BACKOFF_MAX).delay(rejections);
     nominal.mul_f64(1.0 - 0.2 * rand::random::<f64>())
@@ -475,7 +475,7 @@ impl Transport {
         }
     }
 
-    /// Dials `node`. The error includes whether it was a rejection.
+    /// Dials `node`. The error is a message and a flag that is true for a rejection.
     async fn dial(&self, node: NodeNumber, address: &str) -> Result<Connection, (String, bool)> {
         let remote = resolve(address).await.map_err(|reason| (reason, false))?;
         let name = name_of(node, self.cluster);

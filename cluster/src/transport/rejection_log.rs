@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 
-/// Peers tracked. Beyond this the map is cleared, and rejections are logged again.
+/// The maximum number of peers tracked. Beyond this the map is cleared, and rejections are logged again.
 const PEERS_MAX: usize = 256;
 
 /// The last rejection reason for each peer.

@@ -30,7 +30,8 @@ impl Transport {
     /// Replaces `connection` once the CA of the peer's certificate is no longer trusted. It is make-before-break, so
     /// Raft and leases are unaffected.
     pub(super) async fn close_when_untrusted(self: Arc<Self>, node: NodeNumber, connection: Connection) {
-        // Until the first reload, the handshake has verified the certificate against the current CAs.
+        // No check is needed before the first reload, since the TLS handshake verified the certificate against the
+        // current CAs.
         let mut generation = 0;
         loop {
             tokio::select! {

@@ -68,7 +68,7 @@ fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, BoxErr
     Ok(Arc::new(CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key).into(), &provider)?))
 }
 
-/// A certificate from each trusted CA with that CA's hash, the active one first.
+/// One server certificate per trusted CA, paired with that CA's hash. The active CA comes first.
 #[derive(Debug)]
 pub struct ServerCertificates(Vec<([u8; 32], Arc<RotatingCertificate>)>);
 
@@ -84,7 +84,8 @@ impl ServerCertificates {
 }
 
 impl ResolvesServerCert for ServerCertificates {
-    /// A joining node offers the hash in its token as an ALPN protocol, since that CA may not be the active one.
+    /// Selects the certificate. A joining node sends the CA hash from its join token as an ALPN protocol name, because
+    /// that CA may not be the active one.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let offered: Vec<&[u8]> = hello.alpn().into_iter().flatten().collect();
         let pinned = self.0.iter().find(|(hash, _)| offered.contains(&hash.as_slice()));

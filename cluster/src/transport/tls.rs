@@ -29,7 +29,8 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// A trust anchor has no validity period, so neither an expired CA nor a wrong clock can partition the cluster.
+/// Builds the root store. Trust anchors have no validity period, so neither an expired CA nor a wrong clock can
+/// partition the cluster.
 fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, BoxError> {
     let mut roots = RootCertStore::empty();
     for ca in cas {
@@ -38,7 +39,7 @@ fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, BoxError> {
     Ok(Arc::new(roots))
 }
 
-/// True if one of the CAs of `identity` has signed a member's certificate.
+/// True if the member certificate `leaf` is signed by a CA that `identity` trusts.
 pub fn is_trusted(identity: &Identity, leaf: &CertificateDer<'_>) -> bool {
     let (Ok(roots), Ok(leaf)) = (roots(identity.ca_bundle()), ParsedCertificate::try_from(leaf)) else {
         return false;
@@ -83,7 +84,7 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, BoxError> {
     Ok(config)
 }
 
-/// For dialling another member.
+/// The client configuration for dialling another member.
 pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, BoxError> {
     let inner = WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider()).build()?;
     let verifier = PeerVerifier { inner, cluster: identity.cluster, rejection_log: RejectionLog::default() };
@@ -95,8 +96,8 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, BoxError> {
     finish_client(tls, &[ALPN, ALPN_LEGACY])
 }
 
-/// For dialling a member without a certificate of our own. The peer is pinned by the hash in a
-/// join token.
+/// The client configuration for a joining node, which has no certificate yet. The peer's CA is pinned by the hash in
+/// the join token.
 pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, BoxError> {
     let verifier = PinVerifier { authority_hash, provider: provider() };
     let tls = rustls::ClientConfig::builder_with_provider(provider())
@@ -228,8 +229,8 @@ impl ServerCertVerifier for PinVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        // The presented CA is trusted only for its pinned hash. It is public, so the leaf must still be verified
-        // against it.
+        // The presented CA is trusted only if it matches the pinned hash. Any host can present a CA certificate, so the
+        // leaf must still be verified against it.
         let authority = intermediates
             .iter()
             .find(|certificate| fingerprint(certificate) == self.authority_hash)

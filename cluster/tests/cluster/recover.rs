@@ -1,4 +1,4 @@
-//! One survivor becomes the only member of its cluster.
+//! Recovery after quorum loss: a surviving node becomes the only member of its cluster.
 
 use std::path::Path;
 
@@ -6,8 +6,8 @@ use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::offline;
 use strowger_kit::cluster::{Node, cluster_of, rows, voters, wait, write};
 
-/// Removes the last `count` log entries. A crash can do that when the rows already reflect an entry that was durable on
-/// other nodes but not yet on this one.
+/// Removes the last `count` log entries. This simulates a crash after entries were applied but before they were synced
+/// to this node's log.
 fn truncate_log(dir: &Path, count: usize) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), dir.join("store"), families).expect("open");

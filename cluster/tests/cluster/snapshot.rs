@@ -15,7 +15,7 @@ fn child_node() {
     child::run_child(small_log);
 }
 
-/// Three nodes, one of which is stopped and lags behind the start of the log.
+/// Three nodes, one of which is stopped and so far behind that the entries it needs have been purged.
 fn cluster_with_lagging_node() -> (Vec<common::Node>, usize) {
     let mut nodes = cluster_of(3, small_log);
     write(nodes[0].cluster(), "gone-later=old");
@@ -48,8 +48,8 @@ fn lagging_node_gets_a_snapshot() {
     let guard = nodes[lagging].cluster().read_guard();
     let is_before_snapshot = nodes[lagging].cluster().stats().snapshots_started == 0;
     wait("the node has the same rows", || rows(nodes[lagging].cluster()) == rows(nodes[other].cluster()));
-    // One snapshot is enough. If the leader purges more of its log meanwhile, a second one
-    // follows. A snapshot is counted after its rows can be read.
+    // There may be a second snapshot if the leader purges more of its log meanwhile. The counter is updated only after
+    // the rows become readable, so wait for it.
     wait("a snapshot was installed", || nodes[lagging].cluster().stats().snapshots_installed > 0);
     let stats = nodes[lagging].cluster().stats();
     assert!(stats.snapshots_started >= stats.snapshots_installed);

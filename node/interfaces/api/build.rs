@@ -2,10 +2,10 @@
 
 use utoipa_config::Config;
 
-/// The types of `strowger_types::wire`. One that is missing here fails to compile in a schema.
+/// The types in `strowger_types::wire`. A schema that uses a type missing from this list fails to compile.
 ///
-/// A build dependency on that crate would give the host's `serde_json` other features in test builds, and everything
-/// that depends on utoipa would be compiled twice.
+/// The names are repeated here rather than imported. A build dependency on that crate would enable different
+/// `serde_json` features for the host in test builds, so everything that depends on utoipa would be compiled twice.
 const WIRE_STRINGS: &[&str] = &[
     "Timestamp",
     "AttachmentId",

@@ -30,7 +30,7 @@ fn bundle() -> io::Result<()> {
         Some(path) => verify_modules(path.into(), &work)?,
         None => install(&work)?,
     };
-    // The native binary, so that an offline build needs no Node.js either.
+    // Run esbuild's native binary directly, so that an offline build does not need Node.js.
     let platforms = fs::read_dir(modules.join("@esbuild")).into_iter().flatten();
     let esbuild = platforms.flatten().next().ok_or_else(|| {
         let modules = modules.display();

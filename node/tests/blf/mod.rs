@@ -255,8 +255,8 @@ async fn blf_tracks_calls_and_survives_telephony_restart() {
     assert!(idle.contains("<state>terminated</state>"), "{idle}");
     assert!(first < second && second < third && third < fourth);
 
-    // Like a node after failover, the restarted telephony has only the replicated rows. A failover appends a log entry,
-    // hence the tick.
+    // Restart telephony so that, like a node after failover, it has only the replicated rows. The tick stands in for
+    // the log entry that a real failover appends.
     pbx.telephony.stop().await;
     let entry = pbx.bench.context.commands.propose(&Command::Tick, DEADLINE);
     entry.await.expect("committed");

@@ -9,7 +9,7 @@ use super::campaign_bench_with;
 use crate::access::answered;
 use crate::{Bench, text_at};
 
-/// Acme's campaign is staffed by `main`, which has no client.
+/// Assigns the campaign to the client acme. Its agents come from the queue `main`, which belongs to no client.
 const CLIENTS: &str = r#"client = "acme"
 record = "always"
 [[client]]
@@ -24,7 +24,7 @@ name = "sales"
 client = "zeta"
 "#;
 
-/// Returns d1's campaign call, with the customer's leg and the agent's.
+/// Connects agent d1 to a campaign call. Returns the call, the customer's leg and the agent's leg.
 async fn connect(bench: &Bench) -> (CallId, [LegId; 2]) {
     let task = json!({"campaign": "heat-pump-check", "number": "+493012345600", "list": "autumn"});
     connect_to(bench, &task).await

@@ -1,4 +1,5 @@
-//! Reused names, names that move to another client, and offboarding, through the API.
+//! API tests of data isolation when an agent, queue or campaign name is reused or moves to another client, and when
+//! users are offboarded.
 
 use serde_json::{Value, json};
 use strowger_api::ops;
@@ -11,7 +12,7 @@ use super::site;
 use crate::access::answered;
 use crate::{Bench, text_at, upload};
 
-/// Zeta's agent g1 answers a recorded call.
+/// Adds agent g1, who answers recorded calls for the client zeta.
 const EXTRA_CONFIG: &str = r#"[[agent]]
 id = "g1"
 contact = "sip:g1@127.0.0.60:6060"
@@ -109,7 +110,7 @@ impl Centre {
         let reads = ops::all().filter(|operation| operation.method == "GET" && operation.path.starts_with("/v1"));
         let mut paths: Vec<String> =
             reads.flat_map(|operation| self.ids.iter().map(move |id| operation.path.replace("{id}", id))).collect();
-        // Binary downloads are authorised by the same rows.
+        // Skip binary downloads, which are subject to the same access checks as their rows.
         paths.retain(|path| !["{", "openapi", "/file", "/sound", "/audio"].iter().any(|part| path.contains(part)));
         paths.dedup();
         for grouping in ["agent", "client"] {
@@ -278,7 +279,7 @@ async fn invitation_exposes_no_calls_outside_inviters_queues() {
     let supervisor = centre.supervisor(json!({"queues": ["desk"]})).await;
     let assignment = json!({"queues": ["desk"]});
     assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &assignment).await.0, 200);
-    // These expose the agent's totals, which the supervisor sees too.
+    // These paths expose only the agent's totals, which the supervisor can see anyway.
     let leaks = centre.data_leaks(&centre.invite(&supervisor).await).await;
     assert!(leaks.iter().all(|exposure| exposure == "/v1/desk" || exposure == "/v1/agents"), "{leaks:?}");
 }
@@ -298,7 +299,7 @@ async fn client_or_campaign_name_with_data_cannot_be_reassigned() {
     assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, conflict);
     centre.apply("\"acme\"", "\"other\"").await;
     assert_eq!(centre.try_post(admin, "/v1/site", campaign("main")).await, conflict);
-    // Acme has no data, and the campaign returns to its own queue.
+    // This succeeds because acme has no data and the campaign returns to its original queue.
     centre.post("/v1/site", campaign("zeta-sales")).await;
     let zeta = centre.supervisor(json!({"client": "zeta"})).await;
     let (_, _, tasks) = centre.bench.request_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None).await;
@@ -455,7 +456,8 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
     ];
     let (to_acme, rename) = (("client = \"zeta\"", "client = \"acme\""), ("zeta-sales", "renamed"));
     let mut expected = [0, 1];
-    // More changes than the ownership periods stored per name. After the rename, the move reuses the name.
+    // Make more ownership changes than are stored per name. After each rename, the next move reuses the original queue
+    // name.
     for ((old, new), owner) in [(to_acme, 0), (rename, 1), (to_acme, 0)].repeat(6) {
         centre.apply(old, new).await;
         recorded_call(&centre.bench).await;

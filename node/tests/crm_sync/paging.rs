@@ -1,4 +1,4 @@
-//! A paged JSON sync imports every page or fails.
+//! A paginated JSON sync either imports every page or fails.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
@@ -7,7 +7,7 @@ use std::net::TcpListener;
 use super::counts;
 use crate::{bench, text_at};
 
-/// The expected target, the status and the body of each request.
+/// For each request in order: the expected request target, and the status and body of the response.
 const SCRIPT: [(&str, u16, &str); 9] = [
     ("/c", 200, r#"{"results": [{"id": "1"}], "paging": {"next": {"after": "1"}}}"#),
     ("/c?after=1", 502, ""),

@@ -19,7 +19,7 @@ use super::{Bench, SITE, bench, text_at, upload};
 impl Bench {
     /// Downloads the data export of customer C1.
     async fn export_data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
-        // With HTTP/1.0 the body ends with the connection.
+        // HTTP/1.0 avoids chunked encoding: the body ends when the connection closes.
         let request = format!("GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");

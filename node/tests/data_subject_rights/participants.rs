@@ -1,4 +1,5 @@
-//! The participants of an e-mail conversation are masked, and each gets only their own data.
+//! Tests of e-mail conversations with several participants: addresses are masked, and a data export contains only that
+//! participant's own data.
 
 use super::*;
 

@@ -1,7 +1,8 @@
-//! The marker tests: privacy and access control, checked for every declared table and operation.
+//! Privacy and access control tests that cover every declared table and API operation.
 //!
-//! `plant.txt` stores marked data of three people through real routes and commands. A table that it does not reach, or
-//! an operation for which `requests.txt` yields no valid request, fails a test by name.
+//! `plant.txt` seeds data for three people through real routes and commands, tagged with unique marker strings that the
+//! tests then search for. A test fails, naming the culprit, if the script leaves a table unseeded or `requests.txt`
+//! yields no valid request for an operation.
 
 mod bulk;
 mod contract;
@@ -22,7 +23,8 @@ mod sql;
 struct Person {
     /// The prefix of their name, ID, address and every text they write.
     marker: &'static str,
-    /// The prefix of staff texts that mention them. An erasure may keep these, without the name.
+    /// The prefix of staff-written texts that mention them. An erasure may keep these texts, with the person's name
+    /// removed.
     mention: &'static str,
     number: &'static str,
     client: &'static str,
@@ -32,7 +34,7 @@ struct Person {
 const SUBJECT: Person = Person { marker: "quill", mention: "aboutq", number: "+493099449944", client: "zeta" };
 /// Another customer of the same client.
 const THIRD_PARTY: Person = Person { marker: "tansy", mention: "aboutt", number: "+493077337733", client: "zeta" };
-/// Calls the second client from the subject's number.
+/// A different person who calls the second client from the data subject's number.
 const SAME_NUMBER_CALLER: Person =
     Person { marker: "orrin", mention: "abouto", number: SUBJECT.number, client: "acme" };
 const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, SAME_NUMBER_CALLER];

@@ -43,7 +43,7 @@ async fn replay(fixture: &Fixture, token: &str, query: &str) -> Replay {
     serde_json::from_str(&body).expect("a replay")
 }
 
-/// The replay query for this instant, and the agents and waiting contacts according to the live lists.
+/// Captures the current instant: returns its replay query, and the agents and waiting contacts in the live lists.
 async fn live_snapshot(fixture: &Fixture) -> (String, BTreeSet<String>) {
     let (bench, context) = (&fixture.bench, &fixture.bench.context);
     loop {

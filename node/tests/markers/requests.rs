@@ -39,7 +39,7 @@ impl Values {
         Self(statements(&data_file("requests.txt")).map(parse).collect())
     }
 
-    /// The inputs of an operation with their values, once for each `type` of its body.
+    /// The request templates for an operation: one for each `type` variant of its body, or a single one if it has none.
     pub fn templates(&self, operation: &'static Operation) -> Vec<Template> {
         let template = self.template(operation, operation.command);
         match template.tags.as_slice() {
@@ -107,7 +107,7 @@ impl Template {
         self.request(None)
     }
 
-    /// The minimal request, and one for each further value of each input.
+    /// The minimal request, plus one request for each additional value of each input.
     pub fn requests(&self) -> Vec<Request> {
         let variants = self.inputs.iter().flat_map(|input| {
             input
@@ -141,7 +141,8 @@ impl Template {
             let text = percent_encode(&value.as_str().map_or_else(|| value.to_string(), str::to_owned));
             let (name, path) = (&input.name, &request.path);
             match input.location {
-                // A value with a slash also fills the next parameter, whose own value is empty.
+                // A value that contains a slash spans the next path parameter too; that parameter's own value is then
+                // empty.
                 Location::Path => {
                     request.path =
                         path.replace(&format!("{{{name}}}"), &text.replace("%2F", "/")).trim_end_matches('/').to_owned()

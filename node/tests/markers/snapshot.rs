@@ -1,4 +1,4 @@
-//! The raw rows of every table, and a state machine that continues from them on virtual time.
+//! A snapshot of the raw rows of every table. Further commands can be applied to a copy of it, in virtual time.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Recordings through the API: audio downloads, links, and the auditing of playback.
+//! Tests of the recording API: audio downloads, playback links, and the auditing of playback.
 
 use std::sync::Arc;
 
@@ -97,7 +97,7 @@ impl Bench {
 
     /// Downloads a whole file.
     async fn download(&self, path: &str) -> Vec<u8> {
-        // With HTTP/1.0 the body ends with the connection.
+        // HTTP/1.0 avoids chunked encoding: the body ends when the connection closes.
         let request = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {}\r\n\r\n", self.token);
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
@@ -129,7 +129,7 @@ impl Bench {
 async fn exported_audio_matches_reported_duration() {
     let bench = bench().await;
     let id = bench.record_call().await;
-    // Add half a second after a gap of two and a half, which the exported files shorten to two seconds of silence.
+    // Add 0.5 s of audio after a 2.5 s gap. Exported files shorten the gap to 2 s of silence.
     let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
     let key = catalog.key(id).expect("committed key");
     let later = chunk::seal(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
@@ -149,7 +149,7 @@ async fn exported_audio_matches_reported_duration() {
                 let bytes: [u8; 4] = file[at..at + 4].try_into().expect("four bytes");
                 usize::try_from(u32::from_le_bytes(bytes)).expect("size fits usize")
             };
-            // Two 16-bit channels, followed by the gap marker.
+            // The data chunk holds two 16-bit channels. The RIFF size also covers the gap marker that follows it.
             assert_eq!((u32_at(4), u32_at(40)), (file.len() - 8, 24_000 * 4));
         }
     }
@@ -163,7 +163,7 @@ async fn every_recording_access_is_audited() {
     let request = json!({"role": "supervisor", "name": "sue"});
     let supervisor = bench.token(request).await;
     let audio_path = format!("/v1/recordings/{id}/sound");
-    // A range that skips the first byte still yields the whole recording, so it must be audited too.
+    // A range that skips the first byte still returns all of the audio, so it must be audited too.
     for range in ["1-", "100-", "0-"] {
         assert_eq!(bench.range_status(Some(&supervisor), &audio_path, range).await, 206);
     }
@@ -204,7 +204,7 @@ async fn link_is_invalid_after_recording_is_deleted() {
     assert_eq!(bench.range_status(None, link, "0-").await, 206, "{text}");
     let (status, _, text) = bench.request("DELETE", &path, None).await;
     assert_eq!(status, 200, "{text}");
-    // The audio is still on disk.
+    // The link must fail even though the audio is still on disk.
     assert_eq!(bench.range_status(None, link, "0-").await, 404);
     bench.context.stop.cancel();
 }

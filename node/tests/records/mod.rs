@@ -1,4 +1,4 @@
-//! CRM records through the API: value normalisation, history, imports and visibility.
+//! Tests of the CRM record API: value normalisation, history, imports and visibility.
 
 use serde_json::{Value, json};
 
@@ -77,7 +77,7 @@ async fn import_reports_unknown_customers_by_line() {
     assert_eq!(rejects[0]["line"], json!(3), "{rejects}");
     assert!(rejects.to_string().contains("C9"), "{rejects}");
 
-    // A file without names updates existing customers, but creates none.
+    // An import without a name column updates existing customers, but cannot create new ones.
     let row = |line: u64, id: &str| json!({"line": line, "id": id, "name": "", "fields": {"city": "Ulm"}});
     let cities = json!({"import": "i2", "offset": 0, "last": true, "columns": ["id", "city"],
         "rows": [row(2, "C1"), row(3, "C8")]});

@@ -1,4 +1,4 @@
-//! Team leads and auditors.
+//! Tests of the team lead and auditor roles.
 
 use serde_json::json;
 

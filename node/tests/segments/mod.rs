@@ -1,4 +1,4 @@
-//! Customer segments through the API: re-segmentation after a site change, counts, dry runs and the agent desktop.
+//! Tests of the customer segment API: re-segmentation after a site change, counts, dry runs and the agent desktop.
 
 use serde_json::{Value, json};
 use strowger_background::crm::segmentation;
@@ -41,7 +41,7 @@ impl Bench {
     }
 }
 
-/// Two customers, one of whom made a purchase before the segments were defined.
+/// Creates a bench with two customers, one of whom made a purchase before the segments were defined.
 async fn bench_with_segments() -> Bench {
     let bench = bench().await;
     bench.apply_site(&format!("{SITE}{STATIC_AGENT}")).await;

@@ -1,4 +1,4 @@
-//! Ad hoc SQL, its child process, and saved reports on the report page.
+//! Tests of ad hoc SQL queries, the child process that runs them, and saved reports on the report page.
 
 use std::path::Path;
 use std::time::Duration;

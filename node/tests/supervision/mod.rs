@@ -1,4 +1,4 @@
-//! How a crashing task appears in monitoring.
+//! Tests that a crash-looping task shows up in health checks, alarms and metrics.
 
 use super::bench;
 

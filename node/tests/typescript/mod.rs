@@ -1,4 +1,5 @@
-//! Generates `api.d.ts` from the OpenAPI document: the schemas that a page's `types.d.ts` names as `api.Name`.
+//! Generates `api.d.ts` from the OpenAPI document. It contains the schemas that the web pages reference as `api.Name`
+//! in their `types.d.ts`, and their dependencies.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -38,7 +39,8 @@ async fn generated_types_are_current() {
     assert!(stored == text, "{file} is out of date. {REGENERATE}");
 }
 
-/// No property is optional, since responses write absent values as `null`. Pages use `Partial` for request bodies.
+/// Converts a JSON schema to a TypeScript type. No property is optional, since responses write absent values as `null`.
+/// Pages use `Partial` for request bodies.
 fn type_of(schema: &Value, referenced: &mut Vec<String>) -> String {
     if let Some((_, name)) = schema["$ref"].as_str().and_then(|path| path.rsplit_once('/')) {
         referenced.push(name.to_owned());

@@ -20,7 +20,7 @@ pub mod setup;
 use strowger_engine::PbxMachine;
 use strowger_state::{NoopWakeSink, SharedState};
 
-/// A state machine that wakes no actors, with its state.
+/// Creates a state machine for offline use, which wakes no actors, and returns it with its shared state.
 fn offline_machine() -> (SharedState, PbxMachine) {
     let state = SharedState::default();
     let machine = PbxMachine::new(state.clone(), Box::new(NoopWakeSink));

@@ -1,4 +1,4 @@
-//! The CPU that AMI clients add to a queue call.
+//! Measures the extra CPU time per queue call when AMI clients are connected.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write as _};
@@ -45,7 +45,7 @@ pub fn measure(text: &mut String) {
     );
 }
 
-/// CPU per call, in ms.
+/// Places `calls` queue calls with `clients` AMI clients connected, and returns the CPU time per call in ms.
 fn round(cluster: &Cluster, calls: u32, clients: usize) -> f64 {
     let hosts = cluster.sip().iter().cycle().take(clients);
     let readers: Vec<_> = hosts.map(|host| read_events(host.ip(), cluster.token(), calls)).collect();

@@ -1,4 +1,4 @@
-//! The CPU that continuous backup adds to a queue call, and the time to restore those calls.
+//! Measures the extra CPU time per queue call with continuous backup enabled, and the time to restore that backup.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use crate::{CALL_RATE, assert_successful};
 
 const ROUNDS: u32 = EFFECT_ROUNDS as u32;
 const WARM_UP_CALLS: u32 = 250;
-/// More than the default upload interval, so that the last segment is archived too.
+/// The wait after the last call. It exceeds the default upload interval, so that the last segment is archived too.
 const TAIL: Duration = Duration::from_secs(12);
 
 /// Measures and writes the table.

@@ -83,7 +83,8 @@ fn place_calls(cluster: &Cluster, calls: u32) {
     assert_successful("queue calls", &callers.run(), calls);
 }
 
-/// A runtime's blocking threads share its worker's name, so this takes the busiest thread, which is the worker.
+/// The CPU time of a node's runtime worker thread. A runtime's blocking threads have the same name as its worker, so
+/// the busiest thread of that name is taken to be the worker.
 fn thread_cpu_ms(cluster: &Cluster, node: u64, name: &str) -> f64 {
     let tasks = format!("{}/task", cluster.pid(node));
     let threads = fs::read_dir(format!("/proc/{tasks}")).expect("the node is running").flatten();

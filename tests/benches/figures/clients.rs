@@ -16,7 +16,7 @@ const CLIENTS: u16 = 12;
 const RATE: u32 = 4;
 /// Agents per client, and its inbound channel quota.
 const AGENTS: u32 = 10;
-/// Long enough for a p99 per phase.
+/// The length of a phase in seconds, which gives enough calls for a p99.
 fn phase_s() -> u32 {
     (25.0 * scale_factor()).ceil() as u32
 }
@@ -101,7 +101,8 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
     samples.setup_ms.push(setup_ms);
 }
 
-/// Milliseconds from each first INVITE to its 200, from SIPp's message log, which is finer than its timers.
+/// The time in ms from each call's first INVITE to its 200. Parsed from SIPp's message log, which has a higher
+/// resolution than its response timers.
 fn setup_times(messages: &str) -> Vec<f64> {
     let (mut invited, mut times) = (BTreeMap::new(), Vec::new());
     for line in messages.lines() {

@@ -133,15 +133,16 @@ fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) 
     (agents, callers)
 }
 
-/// With autogroup scheduling, each console's terminal session gets as much CPU as the whole cluster.
+/// Sets the scheduling priority of this session, which includes the nodes. With autogroup scheduling, each console's
+/// terminal session would otherwise get as much CPU as the whole cluster.
 fn set_session_niceness(nice: i8) {
     if let Err(error) = std::fs::write("/proc/self/autogroup", nice.to_string()) {
         eprintln!("cannot prioritise the nodes over the consoles: {error}");
     }
 }
 
-/// The nodes' CPU per call in ms, and the call rate. SIPp reports only once a second, so its count is used only if it
-/// shows an overload.
+/// Returns the nodes' CPU time per call in ms, and the achieved call rate. SIPp updates its counts only once a second,
+/// so the offered number of calls is used unless those counts show an overload.
 fn measure_window(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> (f64, f64) {
     let (calls, cpu_ms, started) = (callers.counts().successful, cluster.cpu_ms(), Instant::now());
     sleep(window);
@@ -161,7 +162,7 @@ fn open(command: &Command, (key, text): Step) -> Terminal {
     console
 }
 
-/// The first cycle loads the lists, and is not counted.
+/// Measures key-to-redraw latencies in ms. The first pass through `KEYS` loads the lists, so it is not counted.
 fn key_latencies(command: &Command, count: u32) -> Vec<f64> {
     let mut console = open(command, OVERVIEW);
     let mut latencies = Vec::new();

@@ -10,7 +10,8 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::resource_usage::resident_kib;
 use strowger_tests::sipp::Sipp;
 
-/// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time, which leaves room for paced background scans.
+/// The node counts as idle once it uses less than [`IDLE_CPU_MS`] within this window. The threshold allows for
+/// rate-limited background scans.
 const IDLE_WINDOW: Duration = Duration::from_secs(5);
 const IDLE_CPU_MS: f64 = 400.0;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
@@ -77,7 +78,7 @@ fn lead_file(leads: u32) -> String {
     csv
 }
 
-/// Compaction and indexing belong to the import, not to the dials.
+/// Waits for the compaction and indexing that follow the import, so that their CPU time is not attributed to the dials.
 fn wait_until_idle(cluster: &Cluster) {
     let started = Instant::now();
     loop {

@@ -1,4 +1,5 @@
-//! Runs each section in its own process, stores its result, and publishes once all are stored.
+//! Runs each benchmark section in its own process and stores its result. Publishes the results once every section has
+//! been stored.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +17,8 @@ use crate::{SECTIONS, SectionSpec};
 /// The sections that compare with the baseline build.
 const WITH_BASELINE: [&str; 2] = ["compare", "idle"];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Added to three times a section's expected duration, for downloads and compilation.
+/// A section times out after three times its expected duration plus this margin, which allows for downloads and
+/// compilation.
 const TIMEOUT_MARGIN_MINUTES: u64 = 20;
 
 /// Measures the sections in `only`, or all missing ones if it is empty. Explicitly selected sections run even if the
@@ -98,7 +100,7 @@ fn attempt(spec: SectionSpec, build: &Build, needs_idle: bool) -> Result<Section
     Ok(Section { background_percent, ..spawn(spec)? })
 }
 
-/// A process per section, so that its threads, memory and CPU affinity cannot affect the next one.
+/// Runs a section in its own process, so that its threads, memory and CPU affinity cannot affect the next one.
 fn spawn((name, minutes, _): SectionSpec) -> Result<Section, String> {
     eprintln!("bench: {name}: measuring, about {minutes} min");
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -123,11 +125,12 @@ fn spawn((name, minutes, _): SectionSpec) -> Result<Section, String> {
     Ok(section)
 }
 
-/// The child process: prints the section, even a partial one, and writes a complete one to `result`.
+/// The entry point of the child process. Prints the section's text even if the benchmark panics, and writes it to
+/// `result` only on success.
 pub fn measure(name: &str, result: &Path) -> Result<(), String> {
     let (_, _, measure) = find(name)?;
     let mut text = String::new();
-    // A benchmark moves its thread into another network namespace.
+    // Runs on a separate thread, because a benchmark moves its thread into another network namespace.
     let outcome = std::thread::scope(|scope| scope.spawn(|| measure(&mut text)).join());
     print!("{text}");
     outcome.map_err(|_| format!("{name} panicked"))?;

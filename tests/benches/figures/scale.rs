@@ -27,7 +27,8 @@ const TALK_TIME: Duration = Duration::from_secs(1);
 /// Queue edits per round. One agent edit follows them.
 const EDITS: u32 = 3;
 const EDIT_INTERVAL_S: u32 = 6;
-/// Followers and actors still react to an edit after its command has returned.
+/// How long calls still count as affected after `site set` returns, since followers and actors are still reacting to
+/// the edit.
 const EDIT_SETTLE_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -168,7 +169,7 @@ fn run(site: Site, samples: &mut Samples) {
     }
 }
 
-/// Runs the command once the first calls are ending.
+/// Waits until the first calls are ending, then runs the edit command and returns its start and end times.
 fn run_edit(mut command: std::process::Command) -> Range<Instant> {
     sleep(TALK_TIME);
     let started = Instant::now();
@@ -187,7 +188,8 @@ fn site_file(site: Site) -> String {
             text,
             "[[queue]]\nname = 'q{n:03}'\nwrap_s = 2\n[[number]]\nnumber = '4{n:03}'\ntarget = 'queue:q{n:03}'"
         );
-        // A `range` would make the file, which every edit parses, far shorter than a real one.
+        // Each agent is listed individually. A `range` would make the file, which every edit parses, far shorter than a
+        // real one.
         for agent in 0..AGENTS_PER_QUEUE {
             let _ = writeln!(
                 text,

@@ -25,7 +25,7 @@ pub fn measure(text: &mut String) {
         "---|".repeat(7),
     );
     for (name, fault) in ROUNDS {
-        // Each round leaves its thread in a network namespace.
+        // Each round gets its own thread, because it moves that thread into a network namespace.
         let round = std::thread::spawn(move || two_sites::run(fault, OUTBOUND_CALLS));
         let Some(phases) = round.join().expect("no call is lost") else {
             text.push_str("| – | not measured: a prerequisite is missing |\n");

@@ -11,7 +11,7 @@ use strowger_tests::sipp::Sipp;
 
 use crate::{people, setting};
 
-/// Idle and loaded windows alternate this often, because a machine's speed drifts.
+/// The number of alternating idle and loaded windows. Alternating cancels out drift in the machine's speed.
 const ROUNDS: u32 = 4;
 const AGENT_PORT: u16 = 6060;
 
@@ -80,7 +80,8 @@ pub fn p99_under_load(interval: Duration, mut work: impl FnMut() + Send) -> [f64
     [loaded, idle].map(|times| quantile(&times, 0.99))
 }
 
-/// SIPp's message log has microseconds, unlike its response times.
+/// The setup time of each call in ms. Parsed from SIPp's message log, which has microsecond resolution, unlike its
+/// response times.
 fn setup_times(messages: &str) -> Vec<f64> {
     let (mut invited, mut answered) = (BTreeMap::new(), BTreeMap::new());
     for line in messages.lines() {

@@ -17,7 +17,8 @@ use crate::{SITE, calls};
 const BYTES: usize = 20_000_000;
 const INTERVAL: Duration = Duration::from_millis(2_500);
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Dovecot refuses to access mail as root.
+/// A shell script that prepares Dovecot's configuration. Under root it picks the user `nobody`, because Dovecot refuses
+/// to access mail as root.
 const PREPARE: &str = r#"
     user=$(id -un); [ "$user" != root ] || user=nobody
     sed "s|@DIR@|$PWD|g; s|@USER@|$user|; s|@GROUP@|$(id -gn "$user")|; s|^ssl_.*|ssl = no|" "$0" >dovecot.conf

@@ -20,7 +20,7 @@ use crate::store::backfilled;
 /// Timeout for a backfill or a request.
 pub const TIMEOUT: Duration = Duration::from_secs(2 * 3_600);
 const FEED_THREAD: &str = "reporting-feed";
-/// Lets the feed finish the last calls.
+/// The wait after the last call, so that the reporting feed can finish processing it.
 const FEED_TAIL: Duration = Duration::from_secs(5);
 
 pub struct Node {
@@ -55,8 +55,8 @@ impl Node {
         node
     }
 
-    /// Returns the cached copy of a store with this build's reporting database. The daemon decides whether to rebuild
-    /// the database.
+    /// Returns a cached copy of `store` that includes this build's reporting database. The daemon runs on the copy
+    /// once, and rebuilds the database if it needs to.
     pub fn backfill(store: &Path) -> PathBuf {
         let home = backfilled(store);
         if !home.exists() {
@@ -128,7 +128,8 @@ impl Node {
         Usage { cpu_ms, feed_ms, resident_mb: resource_usage::resident_kib(pid) * 1_024.0 / 1e6 }
     }
 
-    /// CPU time per thread, because an idle thread may exit and take its backfill time with it.
+    /// The CPU time of each feed thread. Threads are tracked individually, because an idle one may exit, and its CPU
+    /// time from the backfill would then drop out of a sum.
     fn feed_cpu_ms(&self) -> BTreeMap<String, f64> {
         let pid = self.daemon.pid();
         let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("the daemon is running").flatten();
@@ -142,7 +143,7 @@ impl Node {
     }
 }
 
-/// SST files are immutable, so they are hard-linked.
+/// Copies a store's directory. SST files are immutable, so they are hard-linked instead.
 fn copy_store(from: &Path, to: &Path) {
     fs::create_dir(to).expect("writable");
     for entry in fs::read_dir(from).expect("a store").flatten() {
@@ -153,7 +154,7 @@ fn copy_store(from: &Path, to: &Path) {
             fs::hard_link(from, to).expect("one file system");
         } else if from.is_file() {
             fs::copy(from, &to).expect("writable");
-            // Writeback during a measurement would delay the Raft log.
+            // Sync now, because writeback during a measurement would delay the Raft log's writes.
             fs::File::open(to).and_then(|file| file.sync_all()).expect("disk space");
         }
     }

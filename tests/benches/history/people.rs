@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Calls per subject, spread over the latest period.
 pub const CALLS_PER_SUBJECT: u64 = 3;
-/// Only this many subjects, the first ones, abandon their calls in the billing queue.
+/// The number of data subjects who abandon their calls in the billing queue. They are the lowest-numbered ones.
 pub const BILLING_ABANDONERS: u64 = 5;
 
 const WORDS: &str = "the my order please delivery invoice refund when will arrive washing machine broken warranty \
@@ -20,7 +20,8 @@ impl Subject {
         (cdrs / 30).min(500)
     }
 
-    /// The subject, if any, of contact `n` out of `total`, given `per_subject` contacts for each.
+    /// The subject that contact `n` belongs to, or `None` for an ordinary caller. Each subject gets `per_subject`
+    /// contacts, spread evenly over the `total`.
     pub fn at(n: u64, total: u64, per_subject: u64, cdrs: u64) -> Option<Self> {
         let count = Self::count(cdrs);
         let stride = total / (count * per_subject);

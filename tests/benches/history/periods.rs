@@ -1,20 +1,21 @@
-//! Extends the history into the past. Applying costs a millisecond per call, so only the latest period is applied; each
-//! earlier period is a copy of its rows with different ids, dates, numbers and customers.
+//! Extends the synthetic history into the past. Running a call through the state machine costs a millisecond, so only
+//! the latest period is generated that way. Each earlier period is a copy of its rows with different ids, dates, phone
+//! numbers and customers.
 
 use strowger_model::ports::Table;
 
 use crate::traffic::span_ms;
 
-/// CDRs per period. A period needs fewer than 2^16 log entries.
+/// CDRs per period. Generating them must take fewer than 2^16 log entries.
 pub const CDRS: u64 = 300_000;
-/// The period that is applied. A period's number is the fourth byte of its ids, and appears in octal in its phone
-/// numbers.
+/// The number of the latest period, the only one that runs through the state machine. A period's number is the fourth
+/// byte of its ids, and appears in octal in its phone numbers.
 pub const LATEST: u8 = 0o76;
 const QUARTER_HOUR_MS: u64 = 900_000;
 /// The MessagePack marker for 64-bit integers, which covers all ids and timestamps.
 const UINT64: u8 = 0xcf;
 
-/// The earlier periods of a store.
+/// The numbers of the periods before [`LATEST`] in a store with `cdrs` CDRs.
 pub fn earlier(cdrs: u64) -> std::ops::Range<u8> {
     let count = cdrs.div_ceil(CDRS);
     assert!(
@@ -54,7 +55,7 @@ pub fn copy_row(period: u8, table: Table, key: &[u8], value: &[u8]) -> Option<(V
     if table == Table::CdrByCall {
         value[3] = period;
     } else if rewrite(period, &mut value) {
-        // Only subjects abandon in the billing queue.
+        // Only data subjects may have abandoned calls in the billing queue, so the copy moves to another queue.
         while let Some(at) = value.windows(7).position(|name| name == b"billing") {
             value[at..at + 7].copy_from_slice(b"support");
         }
@@ -62,7 +63,8 @@ pub fn copy_row(period: u8, table: Table, key: &[u8], value: &[u8]) -> Option<(V
     Some((key, value))
 }
 
-/// Rewrites ids, timestamps and identities in place. Returns true if a subject became an ordinary caller.
+/// Rewrites ids, timestamps, phone numbers and customer ids in place for `period`. Returns true if the row belonged to
+/// a data subject, whose number is replaced by an ordinary caller's.
 fn rewrite(period: u8, bytes: &mut [u8]) -> bool {
     let octal = [b'0' + period / 8, b'0' + period % 8];
     let (mut at, mut had_subject) = (0, false);
@@ -92,7 +94,8 @@ fn rewrite(period: u8, bytes: &mut [u8]) -> bool {
     had_subject
 }
 
-/// A period's age, in whole statistics intervals so that no two periods share one.
+/// How far back in time a period is shifted. It is a whole number of statistics intervals, so that no two periods share
+/// an interval.
 fn age_ms(period: u8) -> i64 {
     i64::from(LATEST - period) * (span_ms(CDRS).next_multiple_of(QUARTER_HOUR_MS) + QUARTER_HOUR_MS) as i64
 }

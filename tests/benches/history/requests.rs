@@ -46,7 +46,8 @@ pub fn erase(node: &Node, subject: Subject) {
     assert_eq!(erasure["calls"], CALLS_PER_SUBJECT, "{erasure}");
 }
 
-/// Aggregates by day and queue over 30 days. The `+` stops SQLite from scanning the whole date index.
+/// A saved report that aggregates 30 days of calls by day and queue. The unary `+` in its `GROUP BY` stops SQLite from
+/// scanning the whole date index.
 pub struct MonthReport(String);
 
 impl MonthReport {
@@ -86,7 +87,8 @@ pub fn html_report(node: &Node) {
     }
 }
 
-/// The HTML report's call totals, without staffing, segments or peak channels.
+/// Computes the HTML report's call totals directly in `sqlite3`, for comparison. Omits staffing, segments and peak
+/// channels.
 pub fn html_aggregates_in_sqlite3(node: &Node) {
     let statements = ["local_date", "queue", "agent", "outcome", "inbound_trunk"].map(|group| {
         format!(

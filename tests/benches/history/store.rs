@@ -1,4 +1,5 @@
-//! Writes a node's data directory offline: the real `apply` on virtual time, straight into RocksDB.
+//! Builds a node's data directory without a running daemon: the real state machine applies commands on virtual time,
+//! and writes directly to RocksDB.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ use strowger_tests::cluster::Cluster;
 
 use crate::{SITE, periods, traffic};
 
-/// Cache lifetime. The history in an older store would no longer end at the present.
+/// How long a generated store is reused. After that, its latest calls would be too far in the past.
 const CACHE_TTL: Duration = Duration::from_secs(24 * 3_600);
 /// Older events are never written, since retention would have deleted them by the end of the run.
 const EVENTS_MS: u64 = 20 * 3_600_000;
@@ -27,7 +28,7 @@ const ENTRIES_PER_WRITE: u64 = 64;
 /// The data directory with this many CDRs, built unless it is cached.
 pub fn cached(stores: &Path, cdrs: u64) -> PathBuf {
     let data = stores.join(cdrs.to_string());
-    // The identity is written last.
+    // The `identity` file is written last, so it marks a complete store.
     let built = data.join("identity").metadata().and_then(|file| file.modified());
     if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHE_TTL)) {
         for stale in [&backfilled(&data), &data] {
@@ -104,7 +105,8 @@ impl Log {
     pub fn commit(&mut self, commands: impl IntoIterator<Item = Command>) {
         let propose = |command: Command| {
             self.sequence += 1;
-            // A node ID other than the daemon's, or the daemon's requests would be treated as duplicates.
+            // Uses a different node ID from the daemon's. Otherwise the daemon's own requests would be treated as
+            // duplicates.
             let request = RequestId { node: 2, incarnation: 1, sequence: self.sequence };
             Proposal { request, command: encode_command(&command) }
         };

@@ -1,4 +1,5 @@
-//! AMI: fragmentation does not change a request, and no value can inject a header.
+//! Fuzzes the AMI parser: splitting the input into chunks must not change the parsed requests, and no value may inject
+//! a header.
 
 #[path = "../../../node/interfaces/cti/src/ami/message.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]

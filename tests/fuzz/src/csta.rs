@@ -1,4 +1,4 @@
-//! CSTA: frames round-trip byte for byte, and no text can inject an element.
+//! Fuzzes the CSTA parsers: frames must round-trip byte for byte, and no text may inject an XML element.
 
 #[path = "../../../node/interfaces/cti/src/csta/frame.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]

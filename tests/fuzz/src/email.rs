@@ -1,4 +1,5 @@
-//! E-mail: attachments stay byte-identical, HTML has no active content, and output is linear in the input.
+//! Fuzzes the e-mail parsers: attachments must stay byte-identical, sanitised HTML must have no active content, and the
+//! output size must be linear in the input size.
 
 #[path = "../../../node/background/src/channels/email/encoding.rs"]
 mod encoding;

@@ -1,4 +1,4 @@
-//! Formulas: parsed, type-checked, evaluated and explained for one customer.
+//! Fuzzes formulas: each input is parsed, type-checked, evaluated and explained for a sample customer.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;

@@ -1,4 +1,5 @@
-//! Media Streams: a bot's marks are echoed unchanged, and its data is limited to bounded text.
+//! Fuzzes the Media Streams protocol: a bot's marks must be echoed unchanged, and the variables that it sets must be
+//! text of bounded length.
 
 #[path = "../../../node/voice/telephony/src/streams/protocol.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]

@@ -1,4 +1,4 @@
-//! SIP messages and SDP: whatever we write in response to an input must parse again.
+//! Fuzzes the SIP and SDP parsers. Anything that we serialise in response to an input must parse again.
 
 use std::hint::black_box;
 

@@ -1,4 +1,5 @@
-//! SMPP: PDUs round-trip byte for byte, deliveries stay bounded, and any text survives segmentation.
+//! Fuzzes SMPP: PDUs must round-trip byte for byte, decoded deliveries must stay bounded in size, and any text must
+//! survive segmentation and reassembly.
 
 #[path = "../../../node/background/src/channels/sms/alphabet.rs"]
 mod alphabet;
@@ -40,7 +41,7 @@ pub fn session(input: &[u8]) {
         let response = read(&mut &pdu.response(pdu.status).to_bytes()[..]).expect("well-formed");
         assert!(response.sequence == pdu.sequence && response.command >= pdu::RESPONSE);
     }
-    // As a bare body, the input needs no matching length field.
+    // Also parse the input as a PDU body, so that the fuzzer need not produce a matching length field.
     let charset = [SmsAlphabet::Gsm, SmsAlphabet::Latin1][input.len() % 2];
     for command in [pdu::DELIVER_SM, pdu::DATA_SM] {
         if let Some(delivery) = parse(command, input.to_vec()) {
@@ -79,7 +80,7 @@ fn check_delivery(delivery: &Delivery, charset: SmsAlphabet) {
     }
 }
 
-/// `submit_sm` has the layout of `deliver_sm`.
+/// Encodes a text as `submit_sm` segments and decodes them as `deliver_sm`, which has the same layout.
 fn round_trip(text: &str, charset: SmsAlphabet) {
     let alphabet::EncodedSms { coding, parts } = alphabet::encode(text, charset);
     let Ok(total) = u8::try_from(parts.len()) else {

@@ -1,7 +1,7 @@
-//! UDPTL: packets arrive once, in order and unchanged, and redundancy recovers losses.
+//! Fuzzes UDPTL: packets must arrive once, in order and unchanged, and redundancy must recover losses.
 //!
-//! The input is the 16-bit datagram limit and a redundancy flag, then records of a loss flag, a length and data.
-//! Each record is decoded as a datagram, and also sent as an IFP packet.
+//! The input starts with a 16-bit datagram size limit and a redundancy flag. Records follow, each with a loss flag, a
+//! length and data. Each record is decoded as a datagram, and also sent as an IFP packet.
 
 #[path = "../../../node/voice/media/src/fax/child/udptl.rs"]
 mod udptl;
@@ -9,7 +9,7 @@ mod udptl;
 use self::udptl::Udptl;
 use crate::link::T38;
 
-/// Room for four packets of the largest record.
+/// A datagram size limit that fits four maximum-size packets.
 const AMPLE_BYTES: u16 = 4 + 4 * 257;
 
 pub fn datagrams(input: &[u8]) {

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 
-/// Names a directory in which each test process saves its log, as a candidate for a golden log.
+/// If this environment variable is set, each test saves its log entries in the directory that it names, as a candidate
+/// for a golden log.
 pub const CAPTURE: &str = "STROWGER_CAPTURE_LOGS";
 /// Longer logs are repetitive, so they are truncated at this size.
 const CAPTURE_BYTES_MAX: u64 = 400_000;

@@ -51,7 +51,8 @@ impl RowsRead for MemRows {
 struct Overlay<'a> {
     base: &'a MemRows,
     writes: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
-    /// Without fault injection, a panic must fail its test instead of being quarantined.
+    /// True only while a failpoint is set. Otherwise a panic in the state machine must fail the test, instead of being
+    /// rolled back and quarantined.
     can_roll_back: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Agent, queue, trunk and connector actors in the simulation: their effects, injected panics, and the placement property.
+//! Runs the agent, queue, trunk and connector actors in the simulation. Provides their side effects, injects panics,
+//! and checks that each actor runs on its assigned node.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! Injects panics and read errors in `apply`.
 //!
-//! A panic on all nodes may overlap with any other fault. A single-node fault starts only in a healthy cluster, and
-//! suspends other faults until that node is repaired: fencing and repair need a majority without it.
+//! A panic that hits all nodes may overlap with any other fault. A fault on a single node starts only in a healthy
+//! cluster, and suspends other faults until that node is repaired, because the remaining nodes must form a majority to
+//! fence and repair it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,9 +18,10 @@ use crate::disk::Writes;
 use crate::rng::Rng;
 use crate::world::{Event, Sim, World};
 
-/// Interval between fault draws and repair steps.
+/// How often a new fault is considered, or the current one is advanced towards its repair.
 const STEP_MS: u64 = 250;
-/// A diverged node is fenced within this time. The periodic comparison would take up to 10 s.
+/// The time limit for fencing a diverged node. It is tighter than the periodic hash comparison, which would take up to
+/// 10 s.
 const FENCE_MS_MAX: u64 = 4_000;
 /// An armed fault expires if it is not triggered within this time.
 const ARMED_MS_MAX: u64 = 2_000;
@@ -30,7 +32,8 @@ const RETRY_MS: u64 = 2_000;
 const KINDS: [&str; 7] =
     ["command", "command CallArrived", "command CallObserved", "command Tick", "command Co", "deadline", ENTRY_START];
 
-/// An injected bug that hits about half of the subjects of the matching step kinds.
+/// An injected bug that makes `apply` panic. It affects steps whose kind starts with `prefix` and whose subject id has
+/// bit `subject_bit` set, which is about half of them.
 #[derive(Clone, Copy, Debug)]
 struct Poison {
     prefix: &'static str,
@@ -197,7 +200,8 @@ impl World {
         self.fence(node);
     }
 
-    /// Only poisoned steps are quarantined, and only the calls that depend on them may end.
+    /// Checks that only poisoned steps were quarantined, and records which calls may be torn down because they depend
+    /// on those steps.
     fn check_quarantine(&mut self, state: &State, hits: &[Step]) {
         let index = state.meta.index;
         if state.last_panic_index() != index {

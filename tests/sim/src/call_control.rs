@@ -1,4 +1,5 @@
-//! A CRM redirects callers, sends DTMF and places customer-first calls.
+//! Simulates a CRM that controls calls through the API: it redirects callers, sends DTMF, and places calls that ring
+//! the customer first.
 
 use strowger_model::call::control::DtmfSequence;
 use strowger_model::command::{Action, Command, Dial};

@@ -21,7 +21,7 @@ pub const CPS_OUT: u32 = 2;
 const CYCLE_MS: u64 = 70_000;
 const OUTAGE_MS: u64 = 20_000;
 
-/// The checker's observed trunk state.
+/// The trunk state that the checks remember between log entries.
 #[derive(Debug, Default)]
 pub struct Carrier {
     /// The breaker was open after the previous entry.
@@ -87,14 +87,15 @@ fn rejection(cdr: &CdrRow) -> Option<u16> {
     last.cause.filter(|_| last.answered_at.is_none()).map(|cause| cause.status)
 }
 
-/// True for a call whose failure may be due to a carrier or a node.
+/// True if a call's failure may be the fault of the carrier or a node, so that its dial attempt may be refunded, that
+/// is, not counted.
 pub fn is_refundable(cdr: &CdrRow) -> bool {
     rejection(cdr)
         .is_some_and(|status| cdr.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603)
 }
 
-/// A call rejected by an outage does not count as an attempt, unless its task had already failed twice, as a bad number
-/// would.
+/// Checks that a call rejected during a carrier outage does not count as a dial attempt. From a task's third such
+/// failure on it may count, since the number itself may be bad.
 pub fn check_refunds<'r>(tasks: &[Task], cdrs: impl Iterator<Item = &'r CdrRow>) -> Result<(), String> {
     let mut failures = BTreeMap::<TaskId, u32>::new();
     for cdr in cdrs.filter(|cdr| is_refundable(cdr)) {

@@ -23,34 +23,35 @@ use crate::world::{Event, World};
 
 /// Interval of the periodic checks, in ms.
 const CHECK_INTERVAL_MS: u64 = 1_000;
-/// Time within which a node that can reach the majority commits its observations, in ms: one proposal attempt with an
-/// unknown outcome because the leader crashed (2,000), the election (1,300), two slow syncs (1,800), and the next
-/// check.
+/// How long a node that can reach the majority may take to commit its observations, in ms. It covers one proposal that
+/// times out because the leader crashed (2,000), an election (1,300), two slow disk syncs (1,800), and the wait for the
+/// next check.
 const COMMIT_MAX: u64 = 6_000;
 /// How long an agent may remain busy, in ms, once a reachable node knows that the agent has hung up.
 const STUCK_MAX: u64 = COMMIT_MAX;
 /// How long a call may persist, in ms, once a reachable node knows that all parties have left: the commit limit plus
 /// the 5 s timeout for ending a trunk leg.
 const ORPHANED_CALL_MAX: u64 = COMMIT_MAX + 5_000;
-/// Replaces those two limits if no reachable node has received the phone's message. A phone retransmits an unanswered
-/// BYE for 32 s. Alternatively, a partitioned node received it after its calls had moved, and reports it on rejoining
-/// (20 s).
+/// The limit instead of [`STUCK_MAX`] and [`ORPHANED_CALL_MAX`] if no reachable node has received the phone's hangup,
+/// in ms. A phone retransmits an unanswered BYE for 32 s. This also covers a partitioned node that received the BYE
+/// after its calls had failed over, and reports it when it rejoins (20 s).
 const UNDELIVERED_END_MAX: u64 = 32_000 + COMMIT_MAX;
-/// Replaces those two limits if the node that received the phone's message crashed before committing it. The session
-/// refresh, every 90 s, then clears the call.
+/// The limit instead of [`STUCK_MAX`] and [`ORPHANED_CALL_MAX`] if the node that received the phone's hangup crashed
+/// before committing it, in ms. The session refresh, every 90 s, then clears the call.
 const LOST_END_MAX: u64 = 90_000 + COMMIT_MAX + 5_000;
-/// How long a phone may stay connected, in ms, after its leg has ended: until its session refresh, every 60 s, is
-/// rejected by the node that owns its address by then.
+/// How long a phone may stay connected after its leg has ended, in ms. The phone refreshes its session every 60 s, and
+/// hangs up when the current holder of the service address rejects that refresh.
 const STRAY_MAX: u64 = 60_000 + COMMIT_MAX;
-/// How long a phone may ring for an ended call, in ms: until its own timeout, if the node that should have cancelled
-/// the INVITE has also crashed.
+/// How long a phone may ring for a call that has ended, in ms. If the node that should have cancelled the INVITE has
+/// crashed too, the phone rings until its own timeout.
 const RINGING_MAX: u64 = RING_TIMEOUT_MS + 2_000;
 /// How long an agent's phone may have two calls, in ms. Covers the late-answer notice and retransmissions.
 const DOUBLE_MAX: u64 = 15_000;
 /// How long a deadline may be overdue, in ms.
 const OVERDUE_MAX: u64 = 5_000;
 
-/// Tracks the current occurrences of a time-bounded condition.
+/// A condition that may persist only for a limited time, such as a stuck agent. Tracks when each current occurrence
+/// began.
 #[derive(Clone, Debug, Default)]
 struct TimedCondition {
     since: BTreeMap<String, u64>,
@@ -227,8 +228,9 @@ impl World {
         far_ends.any(|far| far.leg == Some(leg) && far.is_live())
     }
 
-    /// The finding kind for legs whose far ends have hung up: `if_known` if a node that can reach the leader has
-    /// received every hangup.
+    /// Selects the kind of finding, and so the time limit, for legs whose phones have hung up. Returns `if_known` if
+    /// every hangup was received by a node that can reach the leader, `"lost"` if one was lost in a crash, and
+    /// `"undelivered"` otherwise.
     fn classify_hangup(&self, departed: impl Iterator<Item = LegId>, if_known: &'static str) -> &'static str {
         let mut all_known = true;
         for leg in departed {

@@ -1,5 +1,5 @@
-//! The real cluster clock on top of system clocks that step, and the time invariants. The wiring mirrors
-//! `cluster/src/clock.rs`.
+//! Runs the real cluster clock on simulated system clocks that jump forwards and backwards, and checks the invariants
+//! of cluster time. The wiring mirrors `cluster/src/clock.rs`.
 
 use strowger_lease::ClusterClock;
 use strowger_model::call::cdr::CdrRow;
@@ -13,7 +13,8 @@ const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
 /// Clock steps to inject, in ms.
 const STEPS: [i64; 6] = [365 * DAY, -200 * DAY, 2 * HOUR, -2 * HOUR, 3 * DAY, -5_000];
-/// A small step, because the customer model has business hours only for the duration of a run.
+/// The clock step in runs with customers. It is small, because their business hours are defined only for the duration
+/// of the run.
 const STEP_WITH_CUSTOMERS: i64 = 30_000;
 /// Tolerance for normal skew and clock read errors.
 const SLACK_MS: u64 = 1_000;
@@ -54,7 +55,8 @@ impl World {
     pub fn disturb_clocks(&mut self, node: u64) {
         let step = self.rng.pick(&STEPS).copied().unwrap_or(DAY);
         match self.rng.range(0, 9) {
-            // Always the same node, because the readings of two outliers could overlap and form a majority.
+            // The outlier is always the same node, because two nodes with similar errors could agree and form a
+            // majority.
             0..=1 => self.clocks.outlier = Some((self.clocks.outlier.map_or(node, |(outlier, _)| outlier), step)),
             2 if self.clocks.common_ms != 0 => self.clocks.common_ms = 0,
             2 if self.active_level() >= 3 => {
@@ -136,7 +138,8 @@ impl World {
                 format!("a minority moved the date from {before} to {date} at {real}"),
             );
         }
-        // After a jump that looked like an outage, catching up takes as long as the apparent outage.
+        // After a clock jump that looked like an outage, the retention clock takes as long as that apparent outage to
+        // catch up. It can thus be ahead by at most the elapsed run time.
         if state.retention_now().0 > real + self.now() + SLACK_MS {
             self.record_violation("early-retention", format!("data expires by {} at {real}", state.retention_now()));
         }

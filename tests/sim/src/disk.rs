@@ -114,7 +114,7 @@ pub struct Overlay<'a> {
     base: &'a Disk,
     /// The writes so far.
     pub writes: Writes,
-    /// Without this, a panic is fatal.
+    /// Whether a panic in `apply` may be rolled back. If false, it ends the run.
     pub can_roll_back: bool,
     /// Makes the next disk read return nothing, as after a checksum error. That read clears the flag.
     pub fails_next_read: Cell<bool>,

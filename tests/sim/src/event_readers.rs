@@ -41,7 +41,7 @@ impl Readers {
         Self { all: (0..READERS).map(reader).collect(), redacted: BTreeSet::new() }
     }
 
-    /// An erasure rewrites these rows.
+    /// Notes the events among `rows`, which an erasure is about to redact.
     pub fn expect_redaction(&mut self, rows: &[ErasureMatch]) {
         let events = rows.iter().filter(|row| row.table == Table::Event as u8);
         self.redacted.extend(events.map(|row| row.key.clone()));

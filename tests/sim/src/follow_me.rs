@@ -1,4 +1,5 @@
-//! Users switch Follow Me on and off. Their mobiles accept, decline, or answer as voicemail does.
+//! Simulates users who switch Follow Me on and off. Their mobiles accept the call, decline it, or answer without
+//! confirming, as a mobile's voicemail would.
 
 use strowger_model::command::{Action, Command};
 use strowger_model::pbx::follow_me::FollowMeChange;

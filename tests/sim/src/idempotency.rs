@@ -1,4 +1,4 @@
-//! Retries that race for an idempotency key from any node, and the `idempotency` invariant.
+//! Simulates client retries on any node that race for the same idempotency key, and checks the `idempotency` invariant.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,8 @@ use crate::world::World;
 const KEY_MS: u64 = 15_000;
 const OPERATION: &str = "keyed step";
 
-/// One of two steps, or the response. The effect of a step is its audit entry.
+/// A random command under the current idempotency key: one of the request's two steps, or its final response. Each step
+/// that runs leaves an audit entry, which is how the check observes it.
 pub fn retry(world: &mut World) -> Command {
     let author = Author::Admin { renewals: 0 };
     let request = KeyedRequest {
@@ -42,7 +43,8 @@ fn label(request: KeyedRequest, step: u64) -> String {
 }
 
 impl World {
-    /// No step ran twice or after the response, and every journalled step ran.
+    /// Checks that no step ran twice or after the response was stored, and that every step in the idempotency journal
+    /// really ran.
     pub fn check_idempotency(&mut self, disk: &impl RowsRead) {
         let values = |table| disk.scan(table, &[], None, usize::MAX).into_iter().map(|(_, value)| value);
         let mut effects = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Runners and operators that race over a few job rows, from any node.
+//! Simulates job runners and operators on any node that race to update the same few jobs.
 
 use strowger_model::command::Command;
 use strowger_model::operations::job::{Job, JobChange, JobKind, JobState, JobStatus, MAIL_TARGET, QueueId};
@@ -24,7 +24,8 @@ pub fn change(world: &mut World) -> Option<Command> {
 }
 
 impl World {
-    /// No job is both queued and closed, and the alarm counts exactly the stored dead letters.
+    /// Checks that no job has both a queued and a closed row, and that the alarm's dead-letter count matches the stored
+    /// dead letters.
     pub fn check_jobs(&mut self, state: &State, disk: &impl RowsRead) {
         let (queue, mut stored) = (queue(), 0);
         for row in queue.rows(disk, false) {

@@ -166,7 +166,8 @@ impl World {
                 self.reply(node, incarnation, far, FromPbx::Ack);
                 self.reply(node, incarnation, far, FromPbx::Bye(u32::MAX));
             }
-            // A node that may not acknowledge an error response ignores it, and the phone retransmits.
+            // The node acknowledges an error response only if it knows that the leg has ended. Otherwise it ignores the
+            // response, and the phone retransmits it.
             FromPhone::Final(_) if !has_ended => {}
             FromPhone::Final(_) | FromPhone::ByeOk | FromPhone::NoSuchCall if is_orphaned => {
                 if let Some(process) = self.process_mut(node, incarnation) {

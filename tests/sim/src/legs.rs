@@ -65,7 +65,7 @@ pub const PROMPT_MS: u64 = 3_000;
 #[derive(Clone, Debug)]
 pub struct Leg {
     pub call: CallId,
-    /// The far end's number.
+    /// The simulation's id for the far end.
     pub far: Option<u64>,
     /// The epoch under which the leg's messages are sent.
     pub epoch: u32,
@@ -75,7 +75,8 @@ pub struct Leg {
     answered: bool,
     acked: bool,
     has_response: bool,
-    /// Set once we are ending the leg. True while its agent is played the late-answer notice.
+    /// `Some` once we have begun to end the leg. The value is true while the agent hears the late-answer notice, which
+    /// is played when an answer crosses our hangup.
     ending: Option<bool>,
     /// The leg's end has been reported.
     pub ended: bool,
@@ -123,12 +124,12 @@ impl Leg {
     }
 }
 
-/// A leg's checkpoint. Another node needs only the far end's number to resume it.
+/// Encodes a leg's checkpoint. Another node needs only the far end's id to resume the leg.
 pub fn checkpoint(far: u64) -> Vec<u8> {
     far.to_be_bytes().to_vec()
 }
 
-/// Decodes the far end's number from a checkpoint.
+/// Decodes the far end's id from a checkpoint.
 pub fn parse_checkpoint(checkpoint: &[u8]) -> Option<u64> {
     checkpoint.try_into().ok().map(u64::from_be_bytes)
 }
@@ -613,7 +614,7 @@ impl World {
                 }
                 self.report(node, incarnation, leg, ended(Cause::NORMAL));
             }
-            // The phone responds to a stale CANCEL in the same way; its INVITE gets a separate response.
+            // On an unanswered leg, this is the phone's 200 to a stale CANCEL. The INVITE gets its own final response.
             FromPhone::ByeOk if !sim_leg.answered => {}
             FromPhone::ByeOk | FromPhone::NoSuchCall => {
                 if sim_leg.ending.is_some() {

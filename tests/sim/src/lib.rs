@@ -92,10 +92,11 @@ use crate::world::{Event, Sim};
 
 /// Start-up period without callers or faults, in ms.
 pub(crate) const WARM_UP_MS: u64 = 5_000;
-/// Time allowed for the cluster to quiesce after the faults stop, in ms. Waiting callers no longer hang up by then, so
-/// one who reaches voicemail records for the full five minutes.
+/// Time allowed for the cluster to quiesce after the faults stop, in ms. In that phase callers no longer hang up while
+/// they wait, so one who reaches voicemail records for the full five minutes.
 const QUIESCE_TIMEOUT_MS: u64 = 600_000;
-/// Added per phone in a call, since two agents may have to serve hundreds of callers.
+/// Extra time to quiesce for each phone that is still in a call, since two agents may have to serve hundreds of
+/// callers.
 const QUIESCE_MS_PER_PHONE: u64 = 5_000;
 
 /// The result of a run.
@@ -131,7 +132,7 @@ pub struct Outcome {
     pub faults: u64,
     /// Leader elections.
     pub elections: u64,
-    /// The longest duration of each time-bounded condition, in ms.
+    /// For each condition that has a time limit, such as a stuck agent, the longest time that it persisted, in ms.
     pub longest: [(&'static str, u64); 8],
     /// The Raft log, if requested.
     pub log: decisions::Log,
@@ -176,7 +177,7 @@ async fn simulate(plan: Plan) -> Outcome {
             // Wait until there is data to erase.
             world.schedule(plan.busy_ms / 3, Event::Erase);
         }
-        // A recorded log is replayed without fault injection.
+        // Skipped when recording a log, because its replay would not reproduce these faults.
         if plan.apply_faults && plan.kill_every_ms.is_none() && !plan.full_log {
             world.schedule(0, Event::ApplyFault);
         }

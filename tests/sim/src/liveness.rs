@@ -26,7 +26,7 @@ pub struct Revalidation {
 }
 
 impl World {
-    /// True while a node holds both leases, and so may act.
+    /// True while a node holds both the leader-granted lease and the voters' heartbeat lease, and so may act.
     pub fn has_lease(&self, node: u64) -> bool {
         let process = self.nodes.get(&node).and_then(|node| node.process.as_ref());
         let now = self.boot_time();
@@ -74,13 +74,14 @@ impl World {
         self.false_positives = detections;
     }
 
-    /// True if any node has a majority of reports that the leader is silent.
+    /// True if any node has established, with a majority of the voters, that the leader is unresponsive.
     pub fn is_leader_reported(&self) -> bool {
         let is_reported = |leader| self.nodes.keys().any(|node| self.is_reported(*node, leader));
         self.raft.leader.is_some_and(is_reported)
     }
 
-    /// True if `observer` finds `node` silent, and a majority confirms it when polled.
+    /// True if `observer` has stopped receiving heartbeats from `node`, and a majority of the voters report the same
+    /// when polled.
     fn is_reported(&self, observer: u64, node: u64) -> bool {
         let now = self.boot_time();
         let tracker = self.running_tracker(observer);

@@ -1,4 +1,5 @@
-//! A separate carrier network, whose addresses are regrouped by every site change.
+//! A separate carrier network. Every site change reorders or resizes its address list, which regroups the service
+//! addresses.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -30,7 +31,7 @@ pub fn extend(site: &mut Site, version: u64) {
 }
 
 impl World {
-    /// A leg's carrier address stays with the owner of its call.
+    /// Checks that each live leg's address on the carrier network is held by the node that owns its call.
     pub fn check_networks(&mut self, state: &State) {
         if !state.has_groups() {
             return;

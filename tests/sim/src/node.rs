@@ -383,7 +383,7 @@ pub async fn start(sim: &Sim, number: u64) {
         let mut machine = machine.for_node(NodeId(number));
         machine.restore(&node.disk);
         let leases = Leases::new(lease);
-        // Confirmations given by an earlier incarnation are unknown.
+        // The process does not know which leaders its previous incarnation acknowledged, or when.
         leases.set_uncertain_until(boot_time(now));
         let commands = CommandClient::new(Arc::new(SimProposer(handle.clone()))).gated_by(state.clone());
         let context = CallContext {
@@ -558,8 +558,9 @@ impl World {
                 self.add_trace(&format!("node {number} binds {address}"));
             }
             let routed_to = self.route.get(address).copied();
-            // The rows may be stale: a holder with a lease sees the conflicting announcement and re-announces the
-            // address, while one without a lease releases it (`telephony::interface` in the daemon).
+            // This node's rows may be stale, so another node may really hold the address. If that node has a lease, it
+            // sees the conflicting announcement and re-announces the address; otherwise it releases it
+            // (`telephony::interface` in the daemon).
             let keeps_route = routed_to.is_some_and(|other| {
                 self.has_bound(other, *address) && !self.is_frozen(other) && self.has_lease(other)
             });

@@ -1,5 +1,5 @@
-//! The far ends: callers, agents, extensions, and customers behind the trunk. They belong to no node and survive all
-//! node failures. Their behaviour depends only on random draws.
+//! The simulated phones at the far end of each leg: callers, agents, extensions, and customers behind the trunk. They
+//! belong to no node and survive all node failures. Their behaviour depends only on random draws.
 
 use std::net::IpAddr;
 
@@ -113,7 +113,7 @@ pub struct FarEnd {
     pub started_at: u64,
     /// End time, in ms.
     pub ended_at: u64,
-    /// As far as it knows, its hangup has not reached the PBX.
+    /// Its hangup was lost: it timed out, got a 481, or reached a node that then crashed.
     pub is_end_lost: bool,
     /// The node and incarnation that received its hangup.
     pub end_received_by: Option<(u64, u64)>,
@@ -260,7 +260,8 @@ impl World {
         }
     }
 
-    /// The far end for which an INVITE with this leg and epoch is a retransmission.
+    /// The far end that was already invited for this leg and epoch, if any. Another such INVITE is a retransmission to
+    /// it.
     pub fn invited_callee(&self, leg: LegId, epoch: u32) -> Option<u64> {
         let number = *self.far_end_by_leg.get(&leg)?;
         (self.far_ends.get(&number)?.invite_epoch == epoch).then_some(number)
@@ -521,7 +522,7 @@ impl World {
         self.maybe_confirm(number);
         self.schedule(SESSION_REFRESH_MS, Event::PhoneAction(number, PhoneAction::Refresh));
         let talk_ms = if self.is_settling {
-            // An agent who hangs up during the announcement has served no caller.
+            // Outlast the agent announcement, because the caller is connected only after it.
             PROMPT_MS + self.rng.range(500, 3_000)
         } else if self.plan.loses_dialogs {
             // Long enough for a failover and the grace period.

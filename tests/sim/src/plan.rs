@@ -97,7 +97,7 @@ impl Plan {
             full_trace: false,
             full_log: false,
         };
-        // A separate stream, so that these draws do not affect the runs of other seeds.
+        // A separate RNG stream, so that these draws do not change the plans of seeds without customers.
         let mut rng = Rng::new(seed ^ 0xCA11);
         if !rng.chance_per_mille(120) {
             return plan;
@@ -116,7 +116,7 @@ impl Plan {
         let voice = Self::voice(seed);
         Self {
             busy_ms: 3_600_000,
-            // Calls last longer where dialogs are lost, and would leave no agent for campaigns.
+            // Runs that lose dialogs have longer calls, so halve the call rate to leave some agents free for campaigns.
             call_every_ms: if voice.loses_dialogs { 3_200 } else { 1_600 },
             fault_every_ms: u64::MAX,
             kill_every_ms: Some(60_000),

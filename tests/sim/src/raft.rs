@@ -84,7 +84,8 @@ pub enum Message {
     },
     /// A majority confirmed leadership of this term, in response to requests sent at this time.
     Confirmed(u64, u64),
-    /// The leader of this term learns how long ago, in ms, any node of a majority last confirmed another leader.
+    /// Tells the leader of this term how long ago, in ms, any node in its majority last acknowledged a different
+    /// leader.
     OtherLeader(u64, u64),
     /// A lease was granted.
     Granted {
@@ -262,7 +263,8 @@ impl World {
             }
             Message::OtherLeader(term, ago) => {
                 if term == self.raft.term && self.raft.leader == Some(node) {
-                    // Measured from the response's arrival, so that the result errs on the late side.
+                    // Counted back from the response's arrival, so that network delay can only make the estimate later,
+                    // which is the safe direction.
                     let at = self.boot_time().minus(Duration::from_millis(ago));
                     self.with_leases(node, |leases| leases.bound_previous_leases(node, at));
                 }

@@ -9,7 +9,8 @@ use strowger_model::ids::CallId;
 use crate::legs::parse_checkpoint;
 use crate::world::World;
 
-/// A new owner uses its own clock, which may lag the first owner's by this much.
+/// The maximum clock skew between nodes. A call's new owner uses its own clock, which may lag the first owner's by this
+/// much.
 const SKEW_MS: u64 = 800;
 
 /// A far end, and the node and incarnation that got its INVITE. A retransmission may become a new call elsewhere.
@@ -43,7 +44,7 @@ impl World {
         }
     }
 
-    /// A new owner has resumed a leg of this call.
+    /// Records that a new owner has resumed a leg of this call.
     pub fn track_failover(&mut self, call: CallId) {
         let now = self.now();
         let rejections = &mut self.checks.rejections;
@@ -53,7 +54,8 @@ impl World {
         }
     }
 
-    /// A phone is about to ring for this call, or its caller is about to be answered.
+    /// Checks that the call was not rejected at admission. Called just before a phone rings for it, or its caller is
+    /// answered.
     pub fn check_not_rejected(&mut self, call: &CallRow) {
         let rejections = &self.checks.rejections;
         if let Some(at) = rejections.rejected_at(call.id)

@@ -31,7 +31,8 @@ impl World {
         self.schedule_upgrade(number + 1);
     }
 
-    /// Replaces the level in an old node's `NodeUp`, which the cluster jobs take from the build.
+    /// Rewrites an old node's `NodeUp` to announce its older feature level. The cluster jobs would otherwise announce
+    /// the level of the current build.
     pub fn announce_own_level(&self, number: u64, encoded: Vec<u8>) -> Vec<u8> {
         if let Some(node) = self.nodes.get(&number).filter(|node| node.level < FEATURE_LEVEL)
             && let Some(mut command) = decode_command(&encoded)
@@ -43,7 +44,8 @@ impl World {
         encoded
     }
 
-    /// The active level never exceeds that of any node, running or not.
+    /// Checks that the active feature level never exceeds the level that any node supports, whether or not it is
+    /// running.
     pub fn check_level(&mut self, state: &State) {
         let active = state.meta.feature_level;
         if let Some((number, _)) = self.nodes.iter().find(|(_, node)| node.level < active) {
@@ -52,7 +54,7 @@ impl World {
         }
     }
 
-    /// At the end of a run, the current level is active.
+    /// Checks that the current feature level is active at the end of a run.
     pub fn check_upgraded(&mut self, state: &State) {
         if !state.has_level(FEATURE_LEVEL) {
             let reason = format!("the cluster stays at level {}", state.meta.feature_level);

@@ -23,7 +23,8 @@ pub fn extend(site: &mut Site) {
     site.numbers.insert(NUMBER.into(), number);
 }
 
-/// Screens or saves the latest message, or resets the PIN.
+/// A random voicemail command: reports a silence check result for the latest message, toggles its saved flag, or resets
+/// the PIN.
 pub fn change(world: &mut World, state: &State) -> Option<Command> {
     let row = state.messages.values().next_back()?;
     let (tenant, message) = (tenant(), row.id);

@@ -84,7 +84,7 @@ pub struct Sender {
     pub node: u64,
     pub incarnation: u64,
     pub leg: LegId,
-    /// The far end's number.
+    /// The simulation's id for the far end.
     pub far: u64,
 }
 
@@ -129,7 +129,8 @@ pub struct World {
     pub nodes: BTreeMap<u64, Node>,
     /// Blocked links by direction, and when they recover.
     pub partitions: BTreeMap<(u64, u64), u64>,
-    /// By observer and node: the incarnation that a firewall made appear dead, and when.
+    /// False crash detections caused by a firewall. Maps `(observer, node)` to the incarnation that appears dead and
+    /// the time of the detection.
     pub false_positives: BTreeMap<(u64, u64), (u64, u64)>,
     /// The node that has bound each service address.
     pub route: BTreeMap<IpAddr, u64>,
@@ -316,7 +317,8 @@ impl World {
         self.can_reach(a, b) && self.can_reach(b, a)
     }
 
-    /// Latency of a message between nodes, in ms. Jitter stops with the faults, which saves timer wake-ups.
+    /// Latency of a message between nodes, in ms. It is constant once fault injection has stopped, which saves timer
+    /// wake-ups.
     pub fn link_delay(&mut self) -> u64 {
         if self.is_settling { 1 } else { self.rng.range(1, 3) }
     }

@@ -13,7 +13,7 @@ use strowger_state::State;
 use crate::plan::Plan;
 use crate::world::{Event, World};
 
-/// The hold-down: short enough for failbacks to coincide with other faults.
+/// The failback delay. It is short enough for failbacks to coincide with other faults.
 const FAILBACK_MS: u64 = 3_000;
 
 const BUILDINGS: [&str; 2] = ["north", "south"];
@@ -25,7 +25,7 @@ pub struct Placements {
     holders: BTreeMap<IpAddr, NodeId>,
 }
 
-/// Four addresses prefer a building. Load balancing places the others.
+/// Gives four of the service addresses a preferred zone. The others are placed by load balancing.
 pub fn extend(site: &mut Site) {
     let zones = BUILDINGS.into_iter().cycle().map(str::to_owned);
     site.preferred_zones = site.service_addresses.iter().copied().zip(zones).take(4).collect();
@@ -42,7 +42,7 @@ pub fn report(plan: &Plan, state: &State) -> Option<Command> {
     })
 }
 
-/// The last node breaks the tie between the buildings.
+/// A node's zone. The last node is in a third zone, as the tiebreaker between the two buildings.
 fn zone_of(plan: &Plan, node: u64) -> &'static str {
     if node == plan.nodes { "third" } else { BUILDINGS[usize::from(node.is_multiple_of(2))] }
 }

@@ -130,7 +130,7 @@ impl Costs {
     }
 }
 
-/// To an integer with two significant digits.
+/// Rounds down to an integer with two significant digits.
 fn round_down(value: f64) -> f64 {
     let unit = 10_f64.powi((value.log10() as i32 - 1).max(0));
     (value / unit).floor() * unit

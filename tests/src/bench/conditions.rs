@@ -29,7 +29,8 @@ const OVERRIDES: [&str; 7] = [
 /// The build under test and the machine that it runs on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Build {
-    /// The commit, and a checksum of the description and the hardware. Sections with one key belong to one run.
+    /// Identifies a run: the commit, plus a checksum of the description and the hardware. Sections with the same key
+    /// belong to the same run.
     pub key: String,
     /// The commit, profile and compiler, as published.
     pub description: String,
@@ -150,8 +151,8 @@ pub fn wait_until_idle(timeout: Duration) -> f64 {
     }
 }
 
-/// The larger of two readings: process times miss other containers, and some virtual
-/// machines only sample `/proc/stat`.
+/// The background CPU load, in percent of one core. It takes the larger of two readings, because per-process CPU times
+/// omit other containers, and on some virtual machines `/proc/stat` is only sampled.
 fn background_percent() -> f64 {
     let read = || [machine_cpu_ms(), busy_ms(&fs::read_to_string("/proc/stat").expect("procfs is mounted"))];
     let before = read();
@@ -160,7 +161,7 @@ fn background_percent() -> f64 {
     (after[0] - before[0]).max(after[1] - before[1]) / IDLE_WINDOW.as_secs_f64() / 10.0
 }
 
-/// All but idle time, so including I/O wait and steal. Guest time is already part of user time.
+/// The non-idle CPU time in `/proc/stat`, including I/O wait and steal. Guest time is already part of user time.
 pub(super) fn busy_ms(stat: &str) -> f64 {
     const IDLE_COLUMN: usize = 3;
     let columns = stat.split_whitespace().skip(1).take(8).enumerate();

@@ -29,7 +29,8 @@ impl Metrics<'_> {
 /// Rewrites the generated block of each document under `root`.
 ///
 /// # Errors
-/// The build is not publishable, or a metric or marker is missing; then no file has changed. Or a write failed.
+/// If the build is not publishable, or a metric or block marker is missing, in which case no file is changed. Also if a
+/// write fails.
 pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), String> {
     if !build.blockers.is_empty() {
         return Err(build.blockers.join("; "));
@@ -49,7 +50,7 @@ pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), S
         .try_for_each(|(path, text)| fs::write(root.join(path), text).map_err(|error| format!("{path}: {error}")))
 }
 
-/// Whether a document has a generated block that matches its checksum, if it has one.
+/// Whether a document has a generated block that matches its checksum. A block without a checksum also passes.
 pub fn is_intact(document: &str) -> bool {
     split(document).is_some_and(|[_, block, digest, _]| digest.is_empty() || digest == checksum(block))
 }
@@ -97,7 +98,7 @@ fn page(build: &Build, sections: &[Section]) -> String {
     text
 }
 
-/// Discloses that a run was resumed on another machine, or with other binaries.
+/// A note for the benchmarks page if the run was resumed after a reboot, on another machine or with other binaries.
 fn resumption_note(sections: &[Section]) -> String {
     let boots: BTreeSet<_> = sections.iter().map(|section| &section.boot).collect();
     let builds: BTreeSet<_> = sections.iter().map(|section| &section.binaries).collect();

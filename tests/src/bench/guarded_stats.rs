@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Samples that must lie above a percentile.
+/// The minimum number of samples above a percentile for it to be reported.
 pub(super) const TAIL_SAMPLES: usize = 10;
 /// The CPU utilisation from which a server counts as saturated.
 pub(super) const SATURATED: f64 = 0.7;
@@ -67,7 +67,7 @@ pub fn percentile(samples: &[f64], percent: usize) -> MetricValue {
     sorted[rank - 1].into()
 }
 
-/// The peer's condition during a measurement.
+/// The load on the comparison server (the peer) during a measurement.
 #[derive(Clone, Copy, Debug)]
 pub enum Load {
     /// The workload saturates every server on purpose.
@@ -114,11 +114,12 @@ pub fn maximum(samples: &[f64]) -> f64 {
     samples.iter().copied().fold(f64::NAN, f64::max)
 }
 
-/// Rounds that [`effect`] needs. Pure noise puts all of them on one side in one run of 16.
+/// The number of rounds that [`effect`] needs. With five, noise alone makes all rounds agree on the direction in only
+/// one run out of 16.
 pub const EFFECT_ROUNDS: usize = 5;
 
-/// The ratio of the medians of paired rounds, with the range of the rounds' own ratios. If that range includes 1, only
-/// the range is given.
+/// Formats the effect of a change as the ratio of the medians with and without it, followed by the range of the
+/// per-round ratios. If that range includes 1, the effect is reported as within noise, with only the range.
 pub fn effect(with: &[f64], without: &[f64]) -> String {
     assert_eq!(with.len(), without.len(), "rounds are paired");
     let ratios = with.iter().zip(without).map(|(a, b)| a / b);
@@ -138,7 +139,7 @@ pub fn median_percentile(rounds: &[Vec<f64>], percent: usize) -> MetricValue {
     percentiles(rounds, percent).map_or_else(|suppressed| suppressed, |values| median(&values).into())
 }
 
-/// The [`effect`] on each round's p99.
+/// The [`effect`] of a change on p99, computed from each round's p99.
 pub fn p99_effect(with: &[Vec<f64>], without: &[Vec<f64>]) -> String {
     match (percentiles(with, 99), percentiles(without, 99)) {
         (Ok(with), Ok(without)) => effect(&with, &without),

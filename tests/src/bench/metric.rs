@@ -5,7 +5,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::MetricValue;
 
-/// CPU and memory are sums over three nodes, and ratios are Strowger divided by Asterisk, unless noted.
+/// The benchmark results that documents refer to. Unless noted, CPU and memory are totals for three nodes, and ratios
+/// are Strowger's value divided by Asterisk's. Each variant names the benchmark that records it.
 #[derive(Clone, Copy, Debug)]
 pub enum BenchMetric {
     /// `gap`: recorded SRTP calls on the failing node.
@@ -61,7 +62,7 @@ pub(super) fn results() -> MutexGuard<'static, SectionResults> {
     RESULTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Records a metric for the running section. A suppressed value blocks its publication.
+/// Records a metric for the running section. If the value is suppressed (`n/a`), the section is not published.
 pub fn record(metric: BenchMetric, value: impl Into<MetricValue>) {
     let value = value.into();
     if let Some(number) = value.value() {

@@ -1,4 +1,4 @@
-//! The finished sections of one commit, from which an interrupted run resumes.
+//! Stores the finished benchmark sections of a commit, so that an interrupted run can resume.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,13 +8,14 @@ use serde_json::{Value, from_value, json};
 use super::SectionResults;
 use super::conditions::{Build, IDLE_PERCENT};
 
-/// The stores' parent directory. Git does not ignore it, so that a commit can carry a run to another machine.
+/// The parent directory of all result stores. It is not in `.gitignore`, so that partial results can be committed and
+/// the run resumed on another machine.
 pub const RESULTS: &str = "tests/benches/results";
 
 /// The result of one benchmark.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Section {
-    /// Its name for `ONLY`.
+    /// Its name, as passed to `make bench ONLY=…`.
     pub name: String,
     /// Markdown, beginning with its heading.
     pub text: String,
@@ -22,7 +23,7 @@ pub struct Section {
     pub results: SectionResults,
     /// The machine's CPU load before it started, in percent of one core.
     pub background_percent: f64,
-    /// How many results of the same run it replaced. The page discloses this.
+    /// How many earlier results of this section in the same run it replaced. The benchmarks page reports this.
     pub replaced: u64,
     /// The [`Build::binaries`] that it measured.
     pub binaries: String,
@@ -68,7 +69,7 @@ impl Section {
     }
 }
 
-/// Holds only publishable sections.
+/// The stored results of one build. Only publishable sections are accepted.
 pub struct Store<'b> {
     directory: PathBuf,
     build: &'b Build,

@@ -1,9 +1,9 @@
-//! RTP for all endpoints, on one thread and one socket. Every millisecond the thread sends for a twentieth of the
-//! endpoints and drains the socket.
+//! Sends and receives RTP for all endpoints, on one thread and one socket. Every millisecond, the thread sends a packet
+//! for one twentieth of the endpoints and drains the socket.
 //!
 //! The first bytes of each G.711 payload carry the sender's index and a packet counter, so no address lookup is needed
-//! and only audio relayed by the PBX counts. SRTP is not decrypted: its streams are identified by source address, and
-//! losses by sequence number.
+//! and only audio relayed by the PBX is counted. SRTP is not decrypted: its streams are identified by source address,
+//! and losses are detected by sequence number.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
@@ -22,7 +22,7 @@ const SAMPLES_PER_PACKET: u32 = 160;
 const RTP_HEADER_BYTES: usize = 12;
 /// The first two bytes of our payloads. The endpoint index and the packet counter follow, two bytes each.
 const MAGIC: u16 = 0xfe7d;
-/// Holds the packets that arrive while the thread is descheduled.
+/// The socket's receive buffer size, large enough for the packets that arrive while the thread is descheduled.
 const BUFFER_BYTES: usize = 64 << 20;
 /// Beyond this lag the thread skips ahead, since catching up would send a flood.
 const LAG_MAX: Duration = Duration::from_millis(500);
@@ -68,7 +68,7 @@ struct Endpoint {
 struct MediaLoop {
     cipher: Option<fn() -> Encrypt>,
     by_address: BTreeMap<SocketAddr, usize>,
-    /// For a server that sends from a different IP address than the one in its SDP.
+    /// A fallback index by port alone, for servers that send from a different IP address than the one in their SDP.
     by_port: BTreeMap<u16, usize>,
     socket: UdpSocket,
     packet: Vec<u8>,

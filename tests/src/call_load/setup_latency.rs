@@ -1,7 +1,8 @@
-//! Calls without audio at a fixed rate, timed to the microsecond.
+//! Measures call setup latency with microsecond resolution, using calls without audio at a fixed rate.
 //!
-//! SIPp's clock advances in steps of 4 ms, and its callee waits for its own scheduler. Here the callee answers at once,
-//! and arrival times are the kernel's. The schedule does not wait for responses, so a stall cannot hide itself.
+//! SIPp is too coarse for this: its clock advances in 4 ms steps, and its callee adds scheduling delay. Here the callee
+//! answers immediately, and arrival times are kernel timestamps. The load is open-loop: new calls do not wait for
+//! earlier responses, so a server stall shows up in the results.
 
 use std::collections::HashMap;
 use std::net::UdpSocket;
@@ -19,7 +20,8 @@ use crate::rx_timestamp;
 pub struct Setup {
     /// When the INVITE was first sent; after a challenge, the authenticated one.
     pub invited: Instant,
-    /// When the caller had its 200 and the callee its INVITE. A queue may answer before it has an agent.
+    /// When both the caller had received its 200 and the callee its INVITE. Both are needed, because a queue may answer
+    /// before it has found an agent.
     pub connected: Instant,
 }
 
@@ -60,7 +62,8 @@ pub fn run(pairs: &[Pair], rate: u32, talk_time: Duration) -> Vec<Setup> {
     let interval = Duration::from_secs(1) / rate;
     let mut callers = Callers {
         socket,
-        // Hangups fall between the arrivals, so that the two do not always share a commit.
+        // Offset hangups by half an interval, so that they are not always batched into the same Raft commit as a new
+        // call.
         talk_time: talk_time + interval / 2,
         calls: HashMap::new(),
         offers: HashMap::new(),

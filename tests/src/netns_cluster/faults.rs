@@ -70,8 +70,8 @@ impl NetnsCluster {
         others.for_each(|other| self.partition(number, other));
     }
 
-    /// Partitions every node from every other. One direction is enough to break a link, so all links lose one first;
-    /// this leaves no majority for long enough to declare the others down.
+    /// Partitions every node from every other. All links are first cut in one direction, which is enough to break them,
+    /// and then in the other. This way no majority survives long enough to declare the remaining nodes down.
     pub fn isolate_all(&self) {
         for is_ascending in [true, false] {
             for from in self.numbers() {

@@ -95,7 +95,7 @@ impl NetnsCluster {
 
     /// Starts a node without waiting for readiness, as a supervisor does.
     pub fn spawn(&mut self, number: u8) {
-        // Whichever thread restarts a node, it must have the timing of its peers.
+        // The lease setting is per thread, and a restarted node must use the same timing as its peers.
         use_production_leases();
         self.nodes[index_of(number)] = Some(Process::spawn(&self.daemon_command(number, &["run"])));
     }

@@ -38,7 +38,7 @@ pub struct CallView {
     pub ended_by_peer: bool,
     /// The number of BYEs received, excluding retransmissions.
     pub byes: usize,
-    /// The time and sender of each.
+    /// The arrival time and sender of each BYE.
     pub byes_from: Vec<(Instant, SocketAddr)>,
     /// The statuses reported for this phone's REFERs, by NOTIFY CSeq.
     pub refer_statuses: BTreeMap<u32, u16>,
@@ -210,8 +210,8 @@ impl CallState {
         }
     }
 
-    /// Applies the SDP in a response to our INVITE. Only the first in a dialog counts; later ones are ignored (RFC 3261
-    /// §13.2.1).
+    /// Applies the SDP in a response to our INVITE. Only the first SDP answer in a dialog is used; later ones are
+    /// ignored (RFC 3261 §13.2.1).
     pub fn apply_answer(&mut self, response: &Message) {
         if response.body.is_empty() {
             return;

@@ -1,8 +1,8 @@
 //! A mock carrier that requires registration and challenges every request (RFC 3261 §10.3, §22).
 //!
-//! Its registrar rejects CSeq numbers that do not increase, and expires bindings that are not refreshed. Calls to it
-//! are answered immediately. Calls from it go to the registered contact from a different source address, with the
-//! number only in To.
+//! Its registrar rejects CSeq numbers that do not increase, and expires bindings that are not refreshed. It answers
+//! calls immediately. Its own calls go to the registered contact from a different source address, and carry the called
+//! number only in the To header.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

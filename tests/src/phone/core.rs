@@ -15,7 +15,7 @@ use super::transport::{Connection, Link, TICK, lock};
 use crate::poll::{DEADLINE, poll_until};
 use crate::rtp::{Audio, RtpPump};
 
-/// Like many real phones, it backs off this long after a refused TCP connection.
+/// How long the phone waits before retrying a refused TCP connection. Many real phones back off similarly.
 const REFUSED_BACKOFF: Duration = Duration::from_secs(30);
 /// The largest datagram accepted.
 const DATAGRAM_MAX: usize = 65_535;
@@ -59,7 +59,8 @@ pub enum ReinvitePolicy {
     Ignore,
 }
 
-/// Sees each request first. If it returns a response, the phone sends that instead of its own.
+/// A handler that sees each incoming request first. If it returns a response, the phone sends that instead of its
+/// default one.
 pub(super) type Script = Box<dyn FnMut(&Message) -> Option<Message> + Send>;
 
 pub(super) struct State {
@@ -178,8 +179,8 @@ impl Core {
         }
     }
 
-    /// Sends no keep-alives, so it notices a lost connection only when the kernel reports it. It then reconnects and
-    /// re-registers.
+    /// The receive loop for TCP. The phone sends no keep-alives, so it notices a lost connection only when the kernel
+    /// reports it. It then reconnects and re-registers.
     fn run_tcp(self: Arc<Self>, server: SocketAddr) {
         let Link::Tcp(writer) = &self.link else {
             return;
@@ -199,7 +200,7 @@ impl Core {
                     *lock(writer) = None;
                 }
                 Err(error) if error.kind() == ErrorKind::ConnectionRefused => std::thread::sleep(REFUSED_BACKOFF),
-                // For example, no node has the address.
+                // Retry other errors quickly; for example, no node may currently hold the service address.
                 Err(_) => std::thread::sleep(10 * TICK),
             }
         }

@@ -15,13 +15,13 @@ pub(super) const TICK: Duration = Duration::from_millis(10);
 
 pub(super) enum Link {
     Udp(UdpSocket),
-    /// One connection to the server, while it lasts.
+    /// The connection to the server; `None` while disconnected.
     Tcp(Mutex<Option<TcpStream>>),
 }
 
 impl Link {
     pub fn udp(address: SocketAddr) -> (Self, SocketAddr) {
-        // An earlier phone releases its address a moment after it was dropped.
+        // Retry, because a dropped phone that used this address takes a moment to release it.
         let socket = eventually(DEADLINE, "the phone's address is free", || UdpSocket::bind(address).ok());
         socket.set_read_timeout(Some(TICK)).expect("the timeout is not zero");
         let local = socket.local_addr().expect("bound");
@@ -48,7 +48,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Also returns the writing end.
+    /// Connects to `server`, and returns the reading and writing ends.
     pub fn open(from: IpAddr, server: SocketAddr) -> io::Result<(Self, TcpStream)> {
         let socket = Socket::new(Domain::for_address(server), Type::STREAM, None)?;
         socket.bind(&SocketAddr::new(from, 0).into())?;

@@ -1,7 +1,8 @@
-//! Low-CPU RTP for hundreds of calls, so that a benchmark measures the PBX and not its phones.
+//! Low-CPU RTP for hundreds of calls, so that a benchmark measures the PBX and not the test phones.
 //!
-//! One thread sends for all calls, each in its own slot of the 20 ms packet time. It repeats one payload and only
-//! counts what arrives. It reads every 100 ms, so arrival times must come from a capture.
+//! One thread sends for all calls, spread over slots within the 20 ms packet time. It repeats one payload, and counts
+//! received packets without analysing them. Sockets are read only every 100 ms, so precise arrival times must come from
+//! a packet capture.
 
 use std::net::UdpSocket;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -69,8 +70,8 @@ impl RtpPump {
 }
 
 fn run(added: &Receiver<Endpoint>) {
-    // Real phones have their own CPUs and send on time however busy the PBX is. Without permission to raise the
-    // priority, a stall of this thread is measured as a gap in the PBX's audio.
+    // Raise this thread's priority, because real phones have their own CPUs and send on time however busy the PBX is.
+    // If that is not permitted, a stall of this thread will be measured as a gap in the PBX's audio.
     let _ = rustix::process::nice(-10);
     let mut slots: Vec<Vec<Endpoint>> = (0..SLOTS).map(|_| Vec::new()).collect();
     let mut buffer = [0; 2_048];
@@ -117,7 +118,7 @@ impl Endpoint {
         if self.sequence.is_multiple_of(READ_EVERY) {
             let before = state.counts.received;
             while let Ok(length) = self.socket.recv(buffer) {
-                // RTCP for a neighbouring port (RFC 5761 §4).
+                // Skip RTCP that was sent for a neighbouring RTP port (RFC 5761 §4).
                 if (192..224).contains(&buffer[1]) {
                     continue;
                 }

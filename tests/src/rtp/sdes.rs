@@ -23,7 +23,7 @@ pub struct Srtp {
 pub(super) struct Session {
     srtp: Srtp,
     peer_sdp: Option<String>,
-    /// One for each SDP of the peer, since unread packets may use an earlier key.
+    /// One decryptor per SDP received from the peer, since packets that have not been read yet may use an earlier key.
     receivers: Vec<Decrypt>,
 }
 

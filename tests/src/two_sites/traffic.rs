@@ -23,7 +23,7 @@ pub(super) const PHONE_HZ: u32 = 620;
 const QUEUE: &str = "4008";
 /// An extension, the building where it registers, and the building that receives its call.
 const TLS_CALLS: [(&str, u8, u8); 3] = [("1031", NORTH, NORTH), ("1032", SOUTH, SOUTH), ("1033", NORTH, SOUTH)];
-/// Registers in the north, and is called during the outage.
+/// An extension that registers at the north site, and is first called during the outage.
 const IDLE_EXTENSION: &str = "1034";
 
 pub(super) struct Traffic {
@@ -87,7 +87,8 @@ impl Traffic {
         assert_eq!(positions(sites), self.positions);
     }
 
-    /// The call rings until the next registration refresh, at most 27 s: baresip does not reconnect after a reset.
+    /// Calls the idle phone during the outage. baresip does not reconnect after a TCP reset, so the call rings until
+    /// its next registration refresh, at most 27 s later.
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
         assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -155,7 +156,8 @@ fn tls_phone(extension: &str, building: u8) -> Baresip {
     phone
 }
 
-/// Opens the desktop from the north. Its softphone registers there too, at the first service address.
+/// Opens the agent desktop on the north node and signs in. The softphone also registers there, at the first service
+/// address.
 fn sign_in(sites: &TwoSites, chromium: &Path) -> Browser {
     let (code, token, error) = sites.cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     assert_eq!(code, 0, "{error}");

@@ -1,9 +1,9 @@
-//! Abandoned callers who have not been reached since. Supervisors see one row per customer, and can have them called
-//! back.
+//! The list of callers who abandoned a queue and have not been reached since. Supervisors see one row per customer, and
+//! can request a callback.
 //!
-//! Invariants: a customer has one row per client, however often and in whichever queues they abandoned; the row is
-//! removed with the CDR of their next answered call, inbound or outbound; guests, who can spoof any number, never evict
-//! or modify an authenticated caller's row.
+//! Invariants: a customer has one row per client, however many times and in whichever queues they abandoned. The row is
+//! removed when the CDR of their next answered call, inbound or outbound, is written. Guests can spoof any number, so
+//! they never evict or modify an authenticated caller's row.
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::callback::CallbackRow;
@@ -93,8 +93,8 @@ impl Engine {
         }
     }
 
-    /// Frees a slot by evicting the oldest abandoned caller. Guests are admitted only while the table is under half
-    /// full, and evict nothing.
+    /// Makes room for a new row, evicting the oldest if the table is full. Guests never evict a row: for them it
+    /// returns false once the table is half full.
     fn reserve_abandoned_slot(&mut self, from: &Caller) -> bool {
         if !from.is_authenticated() {
             return self.state.abandoned_callers.len() < limits::ABANDONED_CALLERS / 2;

@@ -1,8 +1,8 @@
-//! Agents who receive a queue or campaign call from a colleague: by blind or attended transfer, after a conference, or
-//! from a parking slot. Below feature level 3, only members of the call's queue qualify.
+//! Assigns a queue or campaign call to an agent who receives it from a colleague: by blind or attended transfer, after
+//! a conference, or from a parking slot. Below feature level 3, only members of the call's queue qualify.
 //!
-//! The caller left the queue at the first answer and does not re-enter it. The agent still handles the call like any
-//! other from that queue: the answer and talk time count for the agent, and wrap-up follows.
+//! The caller left the queue when first answered and does not re-enter it. The receiving agent still handles the call
+//! like any other from that queue: the answer and talk time count for that agent, and wrap-up follows.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::LegRole;
@@ -37,7 +37,8 @@ impl Engine {
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.activity = AgentActivity::Talking(id);
             agent.serving = queue;
-            // The caller is back with the same agent, who is asked for the outcome when this conversation ends.
+            // If the caller has returned to the same agent, discard the earlier wrap-up. The agent is asked for the
+            // outcome when this conversation ends.
             agent.desktop.last.take_if(|last| last.call == id);
         }
         self.record_missing_outcome(&key);

@@ -76,8 +76,8 @@ impl Engine {
         })
     }
 
-    /// Signs an agent out and restores the configured extension, where the next sign-in by feature code is expected. A
-    /// call in progress continues.
+    /// Signs an agent out, and resets their extension to the configured one, from which they can next sign in by
+    /// feature code. A call in progress continues.
     pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let configured_extension = self.agent_spec(key).and_then(|spec| spec.extension.clone());
         self.recheck_station_recordings(key);
@@ -124,7 +124,7 @@ impl Engine {
     pub(crate) fn pause_code(&self, tenant: &TenantId, reason: String) -> Result<String, Rejection> {
         let listed = self.site(tenant).map(|site| site.pauses.as_slice());
         let listed = listed.unwrap_or_default();
-        // No reason given means the first one listed, as with the feature code.
+        // An empty reason defaults to the first one listed, as with the feature code.
         let reason = match listed.first() {
             Some(first) if reason.is_empty() => first.reason.clone(),
             None if reason.is_empty() => "operator".to_owned(),
@@ -221,7 +221,7 @@ impl Engine {
         }
     }
 
-    /// Reserves a waiting caller for an agent, for as long as the queue allows.
+    /// Reserves a waiting caller for a preferred agent, for the time that the queue allows.
     pub(crate) fn set_preferred_agent(
         &mut self,
         tenant: &TenantId,
@@ -386,7 +386,8 @@ impl Engine {
             let fields = [("state", state.as_str().into()), ("reason", Value::from(reason))];
             self.event("agent.state", &key.1, fields);
         }
-        // Updating the reported state does not affect routing, so discard the pending marks.
+        // Updating the reported state marked these agents as changed, but does not affect routing, so discard those
+        // marks.
         self.state.agents.take_pending();
     }
 

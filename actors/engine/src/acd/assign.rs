@@ -1,8 +1,8 @@
-//! Call assignment: after every agent or caller change, waiting callers are offered to ready agents in precedence
-//! order.
+//! Call assignment: after every change to an agent or caller, waiting callers are offered to ready agents in precedence
+//! order. Only the queues that a command affects are scanned.
 //!
-//! Invariants: after each command, no caller is waiting for an agent while an eligible one is ready; only the queues
-//! that the command affects are scanned. Guests who have sent no media are the exception: see `silent_guests`.
+//! Invariant: after each command, no caller is still waiting while an eligible agent is ready. The exception is guests
+//! who have sent no media; see `silent_guests`.
 
 use std::collections::BTreeMap;
 
@@ -266,7 +266,7 @@ mod tests {
         fn delete(&mut self, _: Table, _: &[u8]) {}
     }
 
-    /// Executes a command without running the follow-up rules.
+    /// Executes a command without the rules that normally run afterwards, such as call assignment.
     fn execute_only(state: &mut Engine, command: Command) -> Reply {
         state.meta.index += 1;
         state.execute(&mut NullStore, command)

@@ -1,8 +1,9 @@
-//! Queue callbacks: requested by DTMF, dialled in queue order, retried, and eventually given up.
+//! Queue callbacks. A caller requests one by DTMF; it is dialled in queue order, and retried until its attempts run
+//! out.
 //!
-//! Invariants: an attempt starts with a commit and a callback has at most one in progress, so no customer is dialled
-//! twice; the agent stays reserved until the customer answers or the attempt ends; a callback ends when the customer
-//! answers, after the last attempt, when it is cancelled, or when its queue is removed.
+//! Invariants: each attempt is committed to the log before it starts, and a callback has at most one in progress, so no
+//! customer is dialled twice. The agent stays reserved until the customer answers or the attempt ends. A callback ends
+//! when the customer answers, after the last attempt, when it is cancelled, or when its queue is removed.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::{CallbackRow, CallbackState, owner_key};
@@ -72,7 +73,8 @@ impl Engine {
         Some(row)
     }
 
-    /// Retains a callback whose queue no longer offers callbacks, in case the site is rolled back.
+    /// Suspends a callback whose queue no longer offers callbacks, so that it can resume if the site change is rolled
+    /// back.
     pub(crate) fn suspend_callback(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::REMOVED_RETENTION_MS);
         let Some(row) = self.drop_callback(id).filter(|_| self.has_level(2)) else {
@@ -124,11 +126,12 @@ impl Engine {
             row.message = message.or(row.message);
         }
         self.back_off_callback(id);
-        // The live caller now holds the position.
+        // The customer's new call takes over the callback's queue position.
         self.state.dispatch.update_request(id, None);
     }
 
-    /// Releases the agent reserved for an attempt. An agent who was rung is released when their leg ends.
+    /// Releases the agent reserved for an attempt. If the agent still has a live leg in the call, they are released
+    /// when that leg ends instead.
     pub(crate) fn release_reserved_agent(&mut self, row: &CallbackRow, call: CallId) {
         let Some(agent) = row.state.agent() else {
             return;
@@ -238,8 +241,8 @@ impl Engine {
         self.index_callback(id);
     }
 
-    /// Skips an agent for this callback: for `MISSED_SKIP_MS` entirely, and afterwards until every other agent has been
-    /// tried.
+    /// Excludes an agent from this callback for `MISSED_SKIP_MS`. After that, the agent is offered it again only once
+    /// every other agent has been tried.
     pub(crate) fn skip_agent_for_callback(&mut self, origin: CallId, agent: &AgentId) {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
         let Some(row) = self.state.callbacks.get_mut(&origin) else {

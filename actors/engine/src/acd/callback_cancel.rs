@@ -1,7 +1,7 @@
 //! Callback cancellation: by an operator, or because the customer called the queue again.
 //!
-//! Invariants: a customer who is served as a caller is not also called back, but their voicemail is still played to an
-//! agent. An attempt in progress ends with its callback, which releases the reserved agent.
+//! Invariants: a customer whose new call is served is not also called back, but their voicemail is still played to an
+//! agent. Cancelling a callback ends any attempt in progress and releases the reserved agent.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::{Cause, Disposition};

@@ -13,7 +13,8 @@ use strowger_model::site::{CallbackOrder, Site};
 use crate::Engine;
 
 impl Engine {
-    /// Converts a waiting call into a callback. Returns false if the caller is not eligible, or not yet.
+    /// Converts a waiting call into a callback. Returns false if the caller is not eligible or has not waited long
+    /// enough, or if the callback table is full.
     pub(crate) fn request_callback(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
@@ -25,7 +26,8 @@ impl Engine {
         if now.since(queue_entry.entered_at) < rule.after_ms {
             return false;
         }
-        // A customer who was called by an extension and then transferred knows that extension's number.
+        // Record the number that the customer knows us by. If an extension called them and then transferred them to the
+        // queue, that is the extension's number.
         let is_trunk = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
         let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_trunk);
         let known_number = if was_called { &call.from.number } else { &call.to };

@@ -1,8 +1,8 @@
-//! Long holds of queue calls. Supervisors are notified after a threshold and, if configured, the caller returns to the
-//! queue ahead of all later arrivals.
+//! Handles queue calls that an agent keeps on hold for too long. Supervisors are notified after a threshold and, if
+//! configured, the caller returns to the queue ahead of all later arrivals.
 //!
-//! Invariants: an agent on another call may be consulting, and so keeps the caller; only the agent's hold counts, not
-//! the caller's.
+//! Invariants: the caller is not taken from an agent who is on another call, because that may be a consultation. Only a
+//! hold by the agent counts, not one by the caller.
 
 use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;

@@ -9,7 +9,7 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// Requests wrap-up, which replaces Not ready.
+    /// Requests manual wrap-up, ending any Not ready state.
     pub(crate) fn request_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
         self.end_not_ready(key);

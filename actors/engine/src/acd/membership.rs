@@ -46,7 +46,8 @@ impl Engine {
         self.update_memberships(key, |member| member.paused.is_some(), |member| member.paused = None);
     }
 
-    /// Ends Not ready in every queue. An agent who is only paused in individual queues stays paused there.
+    /// Ends the agent's global Not ready state together with all per-queue pauses. Does nothing if the agent is paused
+    /// only in individual queues.
     pub(crate) fn end_not_ready(&mut self, key: &TenantKey<AgentId>) {
         if self.state.agents.get_mut(key).and_then(|agent| agent.paused.take()).is_some() {
             self.clear_queue_pauses(key);

@@ -1,10 +1,13 @@
-//! Supervisor monitoring: listen, whisper, barge-in and takeover. The supervisor's phone has a leg in the monitored
-//! call, so it survives transfers. If the call ends because its parties move to another call, that leg moves too.
+//! Supervisor monitoring: listen, whisper, barge-in and takeover. The supervisor's phone has its own leg in the
+//! monitored call, so monitoring survives transfers. If the call ends because its parties move to another call, that
+//! leg moves too.
 //!
-//! Invariants: conferences cannot be monitored, nor can calls outside the queue scope of the supervisor's token,
-//! wherever the call is routed; a whisper never reaches a customer; silent monitoring does not alter the other parties'
-//! audio; a supervisor who barges in is an ordinary party, and the call continues with them if the agent leaves. The
-//! CDR lists only supervisors who were audible; the audit trail records who monitored whom, and until when.
+//! Invariants: conferences cannot be monitored. A supervisor cannot monitor a call outside the queue scope of their
+//! token, even if it is routed there later. A whisper never reaches a customer, and silent monitoring does not alter
+//! the other parties' audio. A supervisor who barges in is an ordinary party, and the call continues with them if the
+//! agent leaves.
+//!
+//! The CDR lists only supervisors who were audible. The audit trail records who monitored whom, and until when.
 
 use std::collections::BTreeSet;
 
@@ -290,7 +293,8 @@ impl Engine {
         }
     }
 
-    /// Stores a repeated command's whisper target, and its token's name, id and scope.
+    /// Updates an existing monitor from a new command: the whisper target, and the name, ID and queue scope of the
+    /// issuing token.
     fn update_monitor(
         &mut self,
         id: CallId,

@@ -1,7 +1,8 @@
-//! Call offers: making them, handling answers, misses and cancellation, and recording routing explanations.
+//! Offers queued calls to agents, handles answers, misses and cancellations, and records an explanation of each routing
+//! decision.
 //!
-//! Invariants: an offer and its agent reference each other; a caller has several offers only with ring-all; the
-//! explanation is committed with the offer.
+//! Invariants: an offer and its agent reference each other. A caller has several offers at once only with ring-all. The
+//! explanation is committed together with the offer.
 
 use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::acd::assignment::PriorityFactors;
@@ -21,7 +22,7 @@ use strowger_state::acd::queues::priority_factors;
 
 use crate::Engine;
 
-/// Candidates initially collected for an explanation, which is then truncated to fit.
+/// Maximum candidate agents collected for a routing explanation, before it is truncated to its size limit.
 const CANDIDATES: usize = 32;
 
 /// The call, callback or conversation being routed, as input to a routing explanation.
@@ -65,7 +66,7 @@ impl Engine {
             if agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone()))) && !agents.is_empty() {
                 return;
             }
-            // The call is at its leg limit, with legs that have yet to end.
+            // The call has reached its leg limit, and too few of its legs have ended to make room.
             self.announce_failure(call, (Disposition::Failed, Cause::CONGESTION));
             return;
         };

@@ -1,7 +1,7 @@
-//! Starts and ends outage mode, and diverts matching callers to its notice.
+//! Starts and ends outage mode, and diverts matching callers to the outage notice.
 //!
-//! A call is matched on arrival, and again before its first queue if it went through an IVR. Each notice is played once
-//! per call, and one callback offer is made as soon as the queue is known.
+//! A call is checked against the active outages on arrival, and again before its first queue if it went through an IVR.
+//! Each notice is played once per call. A callback is offered once, as soon as the call's queue is known.
 
 use strowger_model::acd::outage::{OutageMatch, OutageRow};
 use strowger_model::call::DesiredLegState;
@@ -73,7 +73,8 @@ impl Engine {
         found.and_then(|matched| self.play_outage(id, matched, Some(next.clone()))).is_some()
     }
 
-    /// `None` if there is nothing left to play.
+    /// Plays the outage notice, the callback offer, or both. `None` if the notice was already played and there is no
+    /// callback to offer.
     fn play_outage(&mut self, id: CallId, matched: OutageMatch, next: Option<AwaitingAck>) -> Option<()> {
         let (call, row) = (self.state.calls.get(&id)?, self.state.outages.get(&matched.id)?);
         let is_new = call.outage.as_ref().is_none_or(|previous| previous.id != matched.id);

@@ -10,7 +10,8 @@ use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;
 
-/// Duration of the temporary assignment that a login to another queue starts: longer than any shift.
+/// Logging in to a queue that the agent is not a member of starts a temporary assignment of this duration, which is
+/// longer than any shift.
 const TEMPORARY_ASSIGNMENT_MS: u64 = limits::DAY_MS;
 
 impl Engine {
@@ -94,7 +95,8 @@ impl Engine {
             return Err(Rejection::Conflict(format!("agent {} is already logged in to queue {queue}", key.1)));
         }
         let paused = login.paused.map(|reason| self.pause_code(&key.0, reason)).transpose()?;
-        // Not ready ends only if it results from per-queue pauses: an agent on a break stays there.
+        // An unpaused login ends Not ready only if that state came from being paused in every queue. An agent on a
+        // break stays Not ready.
         let becomes_ready = paused.is_none() && self.all_queues_pause_reason(key).is_some();
         if !is_signed_in {
             self.sign_in(key, None)?;
@@ -142,7 +144,8 @@ impl Engine {
         });
     }
 
-    /// An agent who was Not ready stays paused in the other queues.
+    /// Unpauses an agent in one queue or in all. An agent who was Not ready stays paused in the queues that are not
+    /// selected.
     fn unpause_in_queues(&mut self, key: &TenantKey<AgentId>, only: Option<&QueueName>) -> Result<(), Rejection> {
         let selected = self.selected_queues(key, only)?;
         let not_ready = self.state.agents.get(key).and_then(|agent| agent.paused.clone());
@@ -157,7 +160,7 @@ impl Engine {
         self.clear_global_pause(key)
     }
 
-    /// Unlike `set_ready`, this does not cut wrap-up short; per-queue pauses are kept.
+    /// Clears the agent's global pause. Unlike `set_ready`, it does not cut wrap-up short. Per-queue pauses are kept.
     fn clear_global_pause(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.state.agents.get_mut(key).ok_or_else(|| unknown_agent(key))?;
         agent.paused = None;

@@ -8,7 +8,8 @@ use strowger_model::ids::{CallId, Extension, LegId, TenantKey};
 use crate::Engine;
 
 impl Engine {
-    /// Whether extension `by` may pick up this waiting call: not if it or its agent serves only other clients.
+    /// Whether extension `by` may pick up this waiting call. It may not if the extension, or the agent signed in there,
+    /// serves only other clients.
     pub(crate) fn may_pick_up_queued(&self, call: &CallRow, by: &Extension) -> bool {
         let site = self.site(&call.tenant).filter(|_| self.has_level(3) && call.is_waiting());
         let Some((site, queue_entry)) = site.zip(call.queue_entry.as_ref()) else {
@@ -24,8 +25,8 @@ impl Engine {
         }
     }
 
-    /// Connects a waiting caller to the leg that picks up. An agent who is signed in there becomes the call's agent, or
-    /// its receiver if busy with another call.
+    /// Connects a waiting caller to the leg that picks up. If an agent is signed in at that extension, they become the
+    /// call's agent, or a secondary agent (see `secondary_agents`) if they are busy with another call.
     pub(crate) fn pick_up_queued(
         &mut self,
         picker: (CallId, LegId),

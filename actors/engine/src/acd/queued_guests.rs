@@ -1,7 +1,8 @@
 //! Guests (unauthenticated callers) in queues: they rank behind other callers of the same priority, and are limited to
 //! a share of the queue's capacity.
 //!
-//! They are routed once the call's owner reports media from them. Until then a guest is *silent*.
+//! A guest is routed normally only once the node that owns the call reports media from them. Until then they are called
+//! a *silent guest*.
 
 use strowger_model::call::{CallRow, GuestState};
 use strowger_model::deadline::Deadline;
@@ -11,9 +12,9 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// The priority penalty for a guest in `queue`. It just exceeds the priority that a caller gains by waiting
-    /// `age_max_ms`, after which no one can overtake them. Until then, other callers of the same priority are served
-    /// first.
+    /// The priority penalty for a guest in `queue`. It is just above the priority that a caller gains by waiting
+    /// `age_max_ms`, so other callers of the same priority are served first until the guest has waited that long. After
+    /// that, no caller can be overtaken.
     pub(crate) fn guest_priority_penalty(&self, id: CallId, queue: &QueueName) -> i64 {
         let call = self.state.calls.get(&id).filter(|call| call.guest.is_some());
         let spec = call.and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));

@@ -1,4 +1,5 @@
-//! Which agents may serve a waiting caller as time passes: the route wait, skill requirements and agent preference.
+//! Updates which agents may serve a waiting caller as time passes: the wait for adjunct routing, skill relaxation, and
+//! the reservation for a preferred agent.
 
 use strowger_model::call::QueueEntry;
 use strowger_model::command::Rejection;

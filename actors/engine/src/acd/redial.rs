@@ -1,8 +1,9 @@
-//! Position recovery on redial: a caller who abandons a queue gets their position back if the same number re-enters it
-//! in time.
+//! Position recovery on redial: a caller who abandons a queue gets their position back if they call it again from the
+//! same number in time.
 //!
-//! Invariants: a saved position is resumed once, by one call; no caller waits at a position that is still saved for
-//! another. It affects only order and score: statistics and CDRs measure each call from its own entry.
+//! Invariants: a saved position is resumed at most once, and no caller waits at a position that is still saved for
+//! another. A resumed position affects only queue order and score; statistics and CDRs measure each call from its own
+//! queue entry.
 
 use strowger_model::acd::saved_position::{SavedPositionKey, SavedPositionRow, redial_number};
 use strowger_model::deadline::Deadline;

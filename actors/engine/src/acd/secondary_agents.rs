@@ -1,5 +1,6 @@
-//! Agents who receive a queue or campaign call without becoming its agent, because they join a conference or are busy
-//! with another call. They get an answer, talk time and wrap-up like an agent who takes it over (`agent_transfer`).
+//! Secondary agents (receivers): agents who are connected to a queue or campaign call without becoming its assigned
+//! agent, because they join a conference or are busy with another call. They are credited with an answer and talk time,
+//! and get wrap-up, like an agent who takes the call over (see `agent_transfer`).
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::{LegRole, LegRow};
@@ -34,7 +35,7 @@ impl Engine {
         Some(())
     }
 
-    /// Counts an answer for the agent only: the queue has counted the first one.
+    /// Counts an answered call for the agent but not for the queue, which has already counted the call's first answer.
     pub(crate) fn count_received(&mut self, id: CallId, key: &TenantKey<AgentId>) {
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.calls += 1;
@@ -80,7 +81,8 @@ impl Engine {
         }
     }
 
-    /// True if an agent is on a campaign call other than `id`, which leaves the agent's activity idle.
+    /// True if an agent is on a campaign call other than `id`. The agent's activity does not show this, because it
+    /// stays `Idle` during campaign calls.
     pub(crate) fn has_other_campaign_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let station = self.state.agent_extension_key(key);
         let calls = station.and_then(|station| self.state.extension_calls.get(&station));

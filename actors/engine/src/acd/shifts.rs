@@ -1,4 +1,4 @@
-//! Stores shifts.
+//! Stores agents' shift schedules, one row per agent and day.
 
 use strowger_model::acd::shift::ShiftRow;
 use strowger_model::command::Reply;

@@ -11,9 +11,10 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// Routes silent guests. In each queue, only one at a time may occupy an agent: the longest waiting, after
-    /// [`limits::SILENT_GUEST_POLL_MS`], and only an agent that no other caller can use. After
-    /// [`limits::GUEST_MEDIA_TIMEOUT_MS`] their calls are cleared, except the next in line while an agent is free.
+    /// Routes silent guests. A guest is offered only after waiting [`limits::SILENT_GUEST_POLL_MS`], and only to an
+    /// agent that no other caller can use. Each queue serves one silent guest at a time, the longest waiting first.
+    /// After [`limits::GUEST_MEDIA_TIMEOUT_MS`] a silent guest's call is cleared, unless it is being offered, or is
+    /// next in line and an agent is free.
     ///
     /// This runs after all other callers have been assigned, so any agent still free is spare. Returns whether anything
     /// changed.
@@ -45,7 +46,7 @@ impl Engine {
             self.clear_call(id, (Disposition::Abandoned, Cause::GUEST_TIMEOUT));
             return true;
         }
-        // Align the polls, so that many guests cost no more log entries than one.
+        // Align the polls to a common grid, so that one log entry handles all silent guests.
         let interval_ms = limits::SILENT_GUEST_POLL_MS;
         let next = TimeMs(now.0 - now.0 % interval_ms + interval_ms);
         self.state.set_deadline(next, Deadline::Call(id));

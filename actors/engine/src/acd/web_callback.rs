@@ -37,7 +37,8 @@ impl Engine {
             return Ok(());
         }
         self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
-        // The agent is connected to the number's owner, so the screen pop reveals nothing to the web visitor.
+        // A screen pop is safe even if the visitor entered someone else's number: the agent is connected to that
+        // number's owner, so the visitor learns nothing.
         let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
         let customer = customers.find(|customer| customer.is_visible_to(site.client_of_queue(&spec.queue)));
         let (id, now) = (CallId(self.mint_id()), self.state.meta.now);

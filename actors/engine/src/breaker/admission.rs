@@ -1,4 +1,7 @@
-//! Admits an automatic call before it rings an agent or spends an attempt.
+//! Decides whether an automatically dialled call may start, before it rings an agent or uses up an attempt.
+//!
+//! An *item* is the campaign task, callback or fax being dialled. A *refund* gives an item its attempt back after a
+//! failure that was not its fault.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::breaker::dial::{AutoDial, DialHold, HoldCause, Refunds};
@@ -12,7 +15,8 @@ use strowger_state::breaker::trunk_key;
 
 use crate::Engine;
 
-/// Each refund delays an item's next probe by this much, so that probes rotate among items.
+/// Each refund makes an item wait this much longer before it may probe an open breaker, so that different items take
+/// turns at probing.
 const ROTATION_MS: u64 = 600;
 /// Refunds beyond this count add no further delay.
 const ROTATION_STEPS: u32 = 50;
@@ -35,7 +39,8 @@ impl Engine {
         holds.into_iter().min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
     }
 
-    /// Marks a new call as automatic, and reserves its slot or probe.
+    /// Marks a new call as automatically dialled. It reserves a pacing slot on the trunk and, if the breaker is open,
+    /// becomes its probe.
     pub(crate) fn begin_auto_dial(&mut self, id: CallId, item: u64, target: DialTarget<'_>) -> Option<()> {
         let now = self.state.meta.now;
         let site = self.site(&self.state.calls.get(&id)?.tenant).filter(|_| self.has_level(3))?.clone();
@@ -79,8 +84,8 @@ impl Engine {
         } else {
             let row = self.state.breakers.get(&trunk_key(trunk))?;
             let rate = row.automatic_rate(self.cps_out(trunk), now);
-            // Neither window is complete: an admitted call may not have dialled yet, and a manual call dials without
-            // admission.
+            // Check both rate windows: `dialled` misses admitted calls that have not dialled yet, and `admitted` misses
+            // manual calls.
             let slot = next_slot(&row.admitted, rate, now).max(next_slot(&row.dialled, rate, now));
             (HoldCause::Paced, slot?)
         };

@@ -1,6 +1,7 @@
-//! Feeds session results into a bot's circuit breaker. Only bots used by a campaign have one.
+//! Feeds session results into a voice bot's circuit breaker. Only bots used by a campaign have one.
 //!
-//! A probe has no callee, and may pass where real sessions fail, so it only half-opens the breaker for a trial call.
+//! A health probe has no callee and may pass although real sessions fail. A successful probe therefore only half-opens
+//! the breaker, which allows one trial call.
 
 use strowger_model::breaker::{BreakerRow, CallProvider, FailedItem};
 use strowger_model::call::CallRow;
@@ -127,7 +128,8 @@ impl Engine {
         Some(())
     }
 
-    /// Whether enough sessions have failed with no active session between them.
+    /// Whether enough consecutive sessions have failed to open the breaker. A still active session that was dialled
+    /// between them breaks the streak.
     fn has_bot_streak(&self, key: &BreakerKey, failed: CallId) -> bool {
         let legs = self.state.breakers.get(key).and_then(BreakerRow::tripping_legs);
         let (Some((first, last)), CallProvider::Bot(bot)) = (legs, &key.1) else {

@@ -1,6 +1,8 @@
-//! Detects an outage that looks like callee results, such as an announcement followed by 480 on every call.
+//! Detects a carrier outage whose failures look like ordinary callee results, such as an announcement followed by 480
+//! on every call.
 //!
-//! A real call list yields mixed results, so only a long run of one status, in dial order, opens the breaker.
+//! A real call list yields mixed results, so the breaker opens only after a long run of calls, in dial order, that end
+//! with the same status.
 
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::breaker::{CallProvider, CalleeResult};
@@ -78,7 +80,8 @@ impl Engine {
         let run = results
             .chunk_by(|result, next| result.status == next.status)
             .find(|run| run.len() >= length && run.iter().any(|result| result.leg == leg))?;
-        // Invalid numbers fail first, while the calls dialled between them are still ringing.
+        // Invalid numbers fail quickly and can look like a run. Require a run that is not interrupted by calls that are
+        // still ringing.
         let live: Vec<LegId> = self.automatic_legs(key).collect();
         run.chunk_by(|result, next| !live.iter().any(|leg| (result.leg..next.leg).contains(leg)))
             .find(|part| part.len() >= length)?;

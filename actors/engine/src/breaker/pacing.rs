@@ -77,7 +77,8 @@ impl Engine {
         Some(())
     }
 
-    /// Refunds an automatic call that found no trunk available, unless a carrier's response has already decided it.
+    /// Refunds the attempt of an automatic call that found no trunk available, unless a carrier has already rejected
+    /// the call.
     pub(crate) fn refund_undialled(&mut self, id: CallId) -> Option<()> {
         self.state.calls.get(&id)?.auto_dialling().filter(|dial| !dial.progress.has_failed)?;
         let dial = self.auto_dial_mut(id)?;

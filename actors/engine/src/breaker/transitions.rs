@@ -68,7 +68,7 @@ impl Engine {
         })
     }
 
-    /// Clears the failures dialled before a successful leg, and closes the breaker if none remain.
+    /// Records a successful leg: clears the failures of legs dialled before it, and closes the breaker if none remain.
     pub(super) fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
         // Results arrive out of dial order, and an older success must not replace a newer one.
         self.state.breakers.get(key).filter(|row| row.accepted < Some(accepted))?;

@@ -1,7 +1,8 @@
-//! Feeds leg results into a trunk's circuit breaker, and attributes each failure to the trunk or the item.
+//! Feeds leg results into a trunk's circuit breaker, and attributes each failure either to the trunk or to the item
+//! being dialled (a campaign task, callback or fax).
 //!
-//! A response alone cannot distinguish an outage from a bad number. An item is therefore blamed by comparison: it
-//! fails, the trunk accepts another call, and it fails again while nothing else does.
+//! A SIP response alone cannot distinguish an outage from a bad number. An item is therefore blamed only by comparison
+//! with other calls: it fails, the trunk then accepts another call, and the item fails again while no other does.
 
 use strowger_model::breaker::classify::{SetupPhase, SipScope, classify};
 use strowger_model::breaker::dial::{AutoDial, CarrierResponse, DialProgress, Refund, Refunds};
@@ -73,7 +74,8 @@ impl Engine {
         Some(())
     }
 
-    /// Counts a leg that has kept ringing as accepted, unless the failed calls rang too.
+    /// Counts a leg that has kept ringing as proof that the trunk works, unless the failed calls also rang before they
+    /// failed.
     pub(crate) fn confirm_ringing(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let progress = &call.auto_dialling()?.progress;
@@ -137,7 +139,7 @@ impl Engine {
     /// Returns the refund, or `None` if the item spends an attempt.
     fn attribute_failure(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
         let Failure { dial, scope, .. } = failure;
-        // A number that repeats the status it was last blamed for says nothing about the trunk.
+        // If a number fails with the same status that it was last blamed for, that is no evidence against the trunk.
         if *scope == SipScope::Ambiguous
             && dial.refunds.known_status == Some(failure.status)
             && self.breaker_mut(key).open.is_none()
@@ -173,8 +175,8 @@ impl Engine {
             self.extend_streak(key, failure, evidence != Evidence::None);
         }
         let is_open = self.state.breakers.get(key)?.open.is_some();
-        // A task is charged now, and refunded if the streak grows. A callback or fax may be gone by then, so it gets
-        // its first refund in advance.
+        // A campaign task uses up its attempt now, and is refunded later if the failure streak grows. A callback or fax
+        // may no longer exist by then, so its first failure is refunded immediately.
         let is_charged = *scope == SipScope::Ambiguous && !is_open && (failure.task.is_some() || refunds.count > 1);
         (!is_charged).then(|| Refund {
             refunds,
@@ -218,7 +220,7 @@ impl Engine {
             charged: failure.task.filter(|_| is_ambiguous).map(|task| (task, failure.call)),
         });
         let (was_open, legs) = (row.open.is_some(), row.tripping_legs());
-        // A call in between that has no result yet may still break the streak.
+        // A call that was dialled between the failures and has no result yet may still succeed and break the streak.
         let is_tripped =
             legs.is_some_and(|(first, last)| !self.automatic_legs(key).any(|leg| first < leg && leg < last));
         if !was_open && !is_tripped && failure.retry_after_ms == 0 {

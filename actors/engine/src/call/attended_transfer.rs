@@ -60,7 +60,8 @@ impl Engine {
         if let Some(peer) = call.peers(other.leg).next() {
             return self.party_at(call, peer).number;
         }
-        // Voicemail has answered the consult, so the extension does not ring again.
+        // Voicemail has answered the consultation call, so return the mailbox itself, to avoid ringing the extension
+        // again.
         if let Some(mailbox) = call.mailbox()
             && mailbox.as_str() == call.to
             && self.has_mailbox(&(call.tenant.clone(), call.to.as_str().into()))
@@ -304,8 +305,8 @@ impl Engine {
         let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
             return;
         };
-        // A request that is already recorded must not run twice. 0 marks a transfer without a request of its own, such
-        // as one by command.
+        // Ignore a request that is already recorded. Request number 0 is exempt: it marks a transfer without a REFER,
+        // such as one started by command.
         let is_duplicate = |transfer: &Transfer| request != 0 && (transfer.leg, transfer.request) == (leg, request);
         if !row.is_live() || call.transfers.iter().any(is_duplicate) {
             return;
@@ -332,8 +333,8 @@ impl Engine {
             TransferMode::AttendedOtherCall(other) => self.consulted_number(other),
             TransferMode::Blind | TransferMode::AttendedInCall => to,
         };
-        // The entry starts as refused, and routing overwrites that. If it is still `Finished` after a failure, there is
-        // nothing to recall.
+        // The transfer is recorded as refused until routing updates it. If it is still `Finished` after a failure,
+        // routing never started and no recall is needed.
         let transfer = Transfer {
             request,
             progress: TransferProgress::Finished(Cause::FORBIDDEN),

@@ -15,8 +15,8 @@ use strowger_model::site::Attribute;
 use crate::Engine;
 
 impl Engine {
-    /// Copies the variables and attributes of a run to its call. A survey attaches nothing: the
-    /// agent in wrap-up would see the answers.
+    /// Copies a flow run's variables and attributes to its call. Survey runs are skipped, or the agent in wrap-up would
+    /// see the answers.
     pub(crate) fn attach_flow_data(&mut self, id: CallId, run: &mut ScriptRun) {
         let assigned = std::mem::take(&mut run.assigned);
         if !self.has_level(2) {
@@ -83,8 +83,8 @@ impl Engine {
         Some(())
     }
 
-    /// Copies call variables when a party moves to another call, unless that call belongs to another customer or
-    /// client: erasure and client scope would not cover them there.
+    /// Copies call variables when a party moves to another call. They are not copied to a call of another customer or
+    /// client, where erasure requests and client access restrictions would miss them.
     pub(crate) fn inherit_data(&mut self, from: CallId, to: CallId) {
         let Some((source, target)) = self.state.calls.get(&from).zip(self.state.calls.get(&to)) else {
             return;

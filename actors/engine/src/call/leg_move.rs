@@ -1,5 +1,5 @@
-//! Moves an established leg to another call. That call's owner adopts the leg directly, or from its checkpoint if it
-//! was on another node. Within one node, a ringing leg can move too (`join`).
+//! Moves an established leg to another call. The node that owns that call adopts the leg directly, or from its
+//! checkpoint if the leg was on another node. Within one node, a ringing leg can move too (see `attended_transfer`).
 
 use strowger_model::call::{Cause, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState};
 use strowger_model::ids::{CallId, LegId};

@@ -1,7 +1,8 @@
-//! Leg recovery: the owner redials a phone whose dialog did not survive a re-INVITE failover.
+//! Leg recovery: after a re-INVITE failover, the call's new owner redials a phone whose dialog did not survive.
 //!
-//! Meanwhile the leg keeps its id and counts as holding, so stages, agents, recordings and statistics see only a hold.
-//! After the grace period it ends like the leg of a dead phone (see `stages::party_loss`).
+//! Meanwhile the leg keeps its ID and is marked as holding, so stages, agents, recordings and statistics see only a
+//! hold. If the phone does not answer within the grace period, the leg ends like that of an unresponsive phone (see
+//! `stages::party_loss`).
 
 use strowger_model::call::{Cause, DesiredLegState, LegRow};
 use strowger_model::deadline::Deadline;
@@ -24,8 +25,8 @@ impl Engine {
         Some(())
     }
 
-    /// Completes recovery once the phone answers the new dialog. A commanded hold persists; the phone's own hold ended
-    /// with its old dialog.
+    /// Completes recovery once the phone answers the new dialog. A hold set by command persists, but a hold set by the
+    /// phone ended with its old dialog.
     pub(super) fn finish_leg_recovery(
         &mut self,
         id: CallId,

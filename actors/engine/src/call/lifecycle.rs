@@ -80,7 +80,8 @@ impl Engine {
         self.admit_call(rows, &site, arrived, destination)
     }
 
-    /// Only an authenticated call leaves a CDR: guests could fill the disk with them.
+    /// Rejects a call that exceeds its client's channel quota. Only an authenticated call leaves a CDR, because guests
+    /// could otherwise fill the disk.
     fn reject_over_quota(&mut self, arrived: CallArrived) -> Reply {
         if arrived.from.is_authenticated() {
             let call = self.new_call(arrived);
@@ -92,7 +93,8 @@ impl Engine {
         Reply::CallRefused(Cause::CLIENT_QUOTA)
     }
 
-    /// An emergency caller ID needs no `[[number]]`: its callback reaches the extension that presented it.
+    /// Selects a new call's destination. A callback to an emergency caller ID reaches the extension that presented it,
+    /// even if no `[[number]]` is configured for it.
     fn route_arrival(&self, site: &Site, arrived: &CallArrived) -> Destination {
         let is_open = |hours: &HoursName| self.is_open(&arrived.tenant, hours);
         let destination = route(site, is_open, &arrived.from, self.without_agent_number(&arrived.to));
@@ -106,7 +108,7 @@ impl Engine {
         self.or_echo_test(site, (&arrived.from, &arrived.to), destination)
     }
 
-    /// A blocked call leaves a CDR, but takes no channel and causes no CRM lookup.
+    /// Rejects a blocked caller. The call leaves a CDR, but takes no channel and causes no CRM lookup.
     fn reject_blocked(&mut self, arrived: CallArrived, pattern: &str) -> Reply {
         let call = self.new_call(arrived);
         let id = call.id;
@@ -165,8 +167,9 @@ impl Engine {
         }
     }
 
-    /// Merges the owner's observations; from a former owner, only those that outlive it. Observations for a leg that
-    /// has joined another call are merged into that call.
+    /// Applies the leg observations reported by a call's owner. From a former owner, only those that stay valid after a
+    /// failover are applied (`outlives_owner`). Observations for a leg that has moved to another call are applied to
+    /// that call.
     pub(crate) fn call_observed(&mut self, id: CallId, epoch: u32, observations: Vec<DelayedObservation>) -> Reply {
         let current = self.state.calls.get(&id).map(|call| call.epoch);
         let is_stale = current.is_some_and(|current| current != epoch);
@@ -180,8 +183,8 @@ impl Engine {
                 self.call_observed(other, u32::MAX, vec![observation]);
                 continue;
             }
-            // A hangup or DTMF digit is a fact about the far end, whoever saw it. A former owner's answers, holds and
-            // timeouts say nothing about legs that another node has resumed.
+            // A hangup or DTMF digit stays valid whichever node saw it. A former owner's answers, holds and timeouts do
+            // not, because another node has since resumed those legs.
             if current.is_none() || is_stale && !observation.observation.outlives_owner() {
                 continue;
             }

@@ -1,7 +1,7 @@
-//! Maximum call duration. It runs from each leg's answer, so a transfer does not restart it and each conference
-//! participant gets the full time.
+//! Enforces the maximum call duration. It is measured from each leg's answer, so a transfer does not restart it and
+//! each conference participant gets the full time.
 //!
-//! Invariant: it never ends an emergency call or a possible emergency callback.
+//! Invariant: the limit never ends an emergency call or a possible emergency callback.
 
 use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
 use strowger_model::deadline::Deadline;

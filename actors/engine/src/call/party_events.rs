@@ -1,4 +1,4 @@
-//! `call.ringing` and `call.answered`, which name the extension and agent on every kind of call.
+//! Emits the `call.ringing` and `call.answered` events, which identify the extension and agent for every kind of call.
 
 use strowger_model::call::{CallRow, ForwardReason, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, Extension, LegId};

@@ -1,4 +1,5 @@
-//! Redirects a queued, ringing or IVR caller by command. A destination known to fail leaves the call unchanged.
+//! Redirects a queued, ringing or IVR caller by command. If the destination is known to be unavailable, the command is
+//! rejected and the call is unchanged.
 
 use strowger_model::call::control::ControlError;
 use strowger_model::call::{CallRow, Caller, Cause, ExitCause, ForwardInfo, ForwardReason, LegRole};
@@ -74,7 +75,8 @@ impl Engine {
         }
     }
 
-    /// Forwards a call as its ringing phone could, under that extension's permissions and toll limits.
+    /// Forwards a ringing call to an external number as if the ringing phone had done so, under that extension's
+    /// permissions and toll limits.
     fn deflect_external(&mut self, id: CallId, to: &str) -> Result<(), ControlError> {
         let call = self.state.calls.get(&id).filter(|call| call.may_forward());
         let (call, by) = call

@@ -33,7 +33,8 @@ impl Engine {
         });
         let leg = remote.ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?.id;
         let epoch = call.epoch;
-        // A new owner skips the sequences of earlier epochs, so they are no backlog.
+        // After a failover, the new owner skips sequences from earlier epochs, so they do not count towards the
+        // backlog.
         let last = call.dtmf.last().filter(|last| last.epoch == epoch);
         let start = last.map_or(now, |last| last.until.max(now));
         let until = start.plus(sequence.steps().map(|(_, ms)| ms).sum());

@@ -1,6 +1,6 @@
-//! Client retention periods and storage accounting, run on each retention tick.
+//! Applies client retention periods and storage accounting on each retention tick.
 //!
-//! A client's period is never longer than the tenant's, so the tenant's sweep need not know about clients.
+//! A client's retention period is never longer than the tenant's, so the tenant-wide sweep can ignore clients.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,7 @@ impl Engine {
         backlogs > 0
     }
 
-    /// Returns the number of rows examined, as do the other sweeps.
+    /// Deletes a page of the client's expired CDRs. Like the other sweeps, it returns the number of rows examined.
     fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
         let retention_ms = CDR.retention_ms(self, Some(client.0), Some(client.1));
         let cutoff = self.retention_now().before(retention_ms);
@@ -75,7 +75,7 @@ impl Engine {
         old.len()
     }
 
-    /// Ended campaign tasks hold survey answers and call list variables.
+    /// Deletes the client's expired campaign tasks, which hold survey answers and call list variables.
     fn expire_tasks(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
         let retention_ms = TASK.retention_ms(self, Some(client.0), Some(client.1));
         let cutoff = self.retention_now().before(retention_ms);
@@ -139,7 +139,7 @@ impl Engine {
     }
 }
 
-/// Up to a page of rows after an id, ending before the first that is not due.
+/// Reads up to one page of rows after `id`, stopping at the first row that is not due.
 fn page_after<T: DeserializeOwned>(rows: &dyn Rows, table: Table, id: u64, is_due: impl Fn(&T) -> bool) -> Vec<T> {
     let page = rows.scan(table, &[], Some(id.to_be_bytes().as_slice()), PAGE);
     page.iter().filter_map(|(_, value)| decode_row(value)).take_while(is_due).collect()

@@ -16,8 +16,8 @@ impl Engine {
         self.placement().next_holder(row)
     }
 
-    /// The next holder, or else a node with an outage on this address, so that calls recover when its link or BGP
-    /// session does.
+    /// The next eligible holder or, as a last resort, a node that is barred from this address only by an outage, so
+    /// that calls recover when its link or BGP session does.
     pub(crate) fn holder_or_last_resort(&self, address: IpAddr) -> Option<NodeId> {
         self.next_holder(address).or_else(|| {
             let row = self.state.addresses.get(&address)?;
@@ -65,8 +65,8 @@ impl Engine {
         row.holder_error = row.barred.remove(&holder);
         // Fences the previous holder: calls that it admitted under the old epoch are refused.
         row.epoch += 1;
-        // Routers order the holders by serial. It follows the clock, because the epoch falls after a restore or when an
-        // address is added again.
+        // Routers use the serial to identify the newest holder. It is derived from the clock, because the epoch can
+        // decrease after a restore or when an address is re-added.
         if let Some(now_s) = now_s {
             // A date beyond 2106 is a clock error, and must not exhaust the range.
             row.serial = row.serial.saturating_add(1).max(u32::try_from(now_s).unwrap_or(0));

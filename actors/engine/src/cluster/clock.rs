@@ -1,5 +1,5 @@
-//! Wall-clock steps. Timers and durations are shifted by a step, so that they keep measuring elapsed time.
-//! Appointments, business hours and history keep their dates.
+//! Handles wall-clock steps. Timers and durations are shifted by the size of the step, so that they keep measuring
+//! elapsed time. Appointments, business hours and history keep their dates.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::cluster::clock::{JUMP_MS_MAX, RedateSweep};
@@ -35,7 +35,8 @@ enum Timescale {
 }
 
 impl Engine {
-    /// Advances the clock to a log entry's timestamp. Retention catches up on downtime at the rate of elapsed uptime.
+    /// Advances the clock to a log entry's timestamp. After downtime, the retention clock lags behind (`lag_ms`); the
+    /// lag shrinks by the time that elapses here.
     pub(crate) fn advance_clock(&mut self, stamp_ms: u64) {
         let before = self.state.meta.now;
         // Only a committed `ClockStep` may move the date back.
@@ -49,7 +50,7 @@ impl Engine {
         let by_ms = to.0.cast_signed().saturating_sub(from.0.cast_signed());
         let (size, is_first_step) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
         let is_long = size > OUTAGE_MS_MAX;
-        // A step changes the offset, not the stamps, so entries in flight stay valid.
+        // A step changes only the offset applied to log timestamps, so entries in flight stay valid.
         self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
         self.state.meta.now = to;
         self.state.batch.wakes.push(Wake::Deadline);
@@ -68,7 +69,7 @@ impl Engine {
             shift.after = if is_long { to } else { TimeMs(0) };
             self.shift_durable(rows, shift);
             self.rewind_cursors();
-            // An older release's forward step left no trace, so the first step may be undoing one.
+            // Older releases did not record forward steps, so the first recorded step may be undoing one of those.
             if size > JUMP_MS_MAX && (is_first_step || undone > size / 2) {
                 self.rewind_schedules(size);
             }
@@ -151,7 +152,8 @@ impl Engine {
         }
     }
 
-    /// A case opened under the wrong date is shifted entirely. An older one only stops being overdue.
+    /// Corrects a case after a clock step. A case opened under the wrong date has its times shifted. For an older one,
+    /// only `notified_until` is reset to now.
     fn redate_case(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
         let now = self.state.meta.now;
         if let Some(case) = decode_row::<Case>(row).filter(|case| case.notified_until > now) {
@@ -165,7 +167,8 @@ impl Engine {
         }
     }
 
-    /// Shifts agent timestamps. An idle agent's are kept across downtime, which the statistics still exclude.
+    /// Shifts agents' timestamps. After downtime, an idle agent's state and sign-in times are not shifted, although the
+    /// statistics still exclude the downtime.
     fn shift_agents(&mut self, shift: TimeShift, is_downtime: bool) {
         let now = self.state.meta.now;
         for agent in self.state.agents.iter_mut_if(|_| true) {

@@ -1,7 +1,8 @@
-//! Selects the unanswered INVITE that a call's next owner retransmits, so that the customer's phone rings only once.
+//! Selects the unanswered outbound INVITE that a call's next owner retransmits after a failover instead of redialling,
+//! so that the customer's phone rings only once.
 //!
-//! Nothing about an INVITE is committed before its answer. It can be continued only if its CSeq and next hop can be
-//! derived from the rows, and no connection or SRTP key was lost with the node.
+//! Nothing about an INVITE is committed before it is answered. It can therefore be retransmitted only if its CSeq and
+//! next hop can be derived from the replicated state, and no connection or SRTP key was lost with the node.
 
 use std::net::{IpAddr, SocketAddr};
 

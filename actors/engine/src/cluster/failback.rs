@@ -18,10 +18,11 @@ use crate::Engine;
 /// Poll interval for the calls of an address that is due to fail back.
 const CHECK_MS: u64 = 500;
 
-/// A move redials ringing legs, so wait up to this long for there to be none.
+/// Moving an address redials its ringing legs, so failback waits up to this long for a moment without any.
 const RINGING_WAIT_MS: u64 = 30_000;
 
-/// The part of each [`OVERDUE_MS`] in which the dialer may be paused: long enough for its attempts to ring out.
+/// The window within each [`OVERDUE_MS`] period of waiting in which the dialer may be paused. It is long enough for the
+/// dialer's attempts to stop ringing.
 const DIALER_PAUSE_MS: Range<u64> = RINGING_WAIT_MS..RINGING_WAIT_MS + 120_000;
 
 impl Engine {
@@ -47,7 +48,7 @@ impl Engine {
     fn failback_timer(&self, row: &AddressRow) -> Option<Failback> {
         let (placement, now) = (self.placement(), self.state.meta.now);
         let targets = placement.failback_targets(row);
-        // The longest uptime, so that one node in a crash loop does not hold up its zone.
+        // Use the node with the longest uptime, so that one node in a crash loop does not delay failback to its zone.
         let node = targets.iter().min_by_key(|node| node.since)?;
         let hold_down_ms = self.first_site()?.site.failback_ms.unwrap_or(HOLD_DOWN_MS);
         // The incarnation must match, so that a restart of the target node also restarts the hold-down.

@@ -1,10 +1,10 @@
-//! Call failover: when a service address gets a new holder, because a node's incarnation ended or the node is draining,
-//! its calls resume there. Where nodes cannot take over each other's addresses, calls move to an address that another
-//! node holds.
+//! Call failover. A service address gets a new holder when its node fails, restarts or drains, and its calls resume on
+//! that holder. Where nodes cannot take over each other's addresses, calls instead move to an address that another node
+//! holds.
 //!
-//! Invariants: a resumed call keeps its queue position, agent, timestamps, caller leg and answered legs; legs that were
-//! only ringing are redialled, because their progress is unknown (but see `continued_invite`); a call whose caller no
-//! node could answer ends as `node_lost`.
+//! Invariants: a resumed call keeps its queue position, agent, timestamps, caller leg and answered legs. Legs that were
+//! only ringing are redialled, because their progress is unknown (but see `continued_invite`). A call that no node can
+//! resume ends as `node_lost`.
 
 use std::net::IpAddr;
 
@@ -51,7 +51,8 @@ impl Engine {
         }
     }
 
-    /// Moves a node's calls that change address on failover to addresses held by other nodes: those at `from`, or all.
+    /// Moves a node's calls to addresses held by other nodes. This applies only to calls that change address on
+    /// failover, and only to those at `from` if it is given.
     pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
         let calls = self.calls_of(owner);
         let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
@@ -94,7 +95,7 @@ impl Engine {
         }
     }
 
-    /// The anchor at which a call resumes; `None` if no node can resume it.
+    /// The address, epoch and node at which a call resumes; `None` if no node can resume it.
     fn successor(&self, id: CallId) -> Option<Anchor> {
         // A drain waits for a ringing customer-first call, so `can_resume` excludes it.
         let survives = |call: &&CallRow| self.can_resume(call) || self.continuable_leg(call).is_some();

@@ -1,7 +1,9 @@
-//! Keeps address groups together, and regroups them under live calls.
+//! Keeps the addresses of a group on one node, and regroups them without dropping live calls. Each group has a lead
+//! address, which the other members follow.
 //!
-//! `AddressRow::membership` is the plan, which new legs use. `AddressRow::follows` is the placement, which converges
-//! on it. A site that never had several networks has no memberships, and none of this applies.
+//! `AddressRow::membership` is the planned grouping, which new legs use. `AddressRow::follows` is the current
+//! placement, which converges on the plan. A site that has never had several networks has no memberships, so none of
+//! this applies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -45,7 +47,7 @@ impl Engine {
         });
         let retired: Vec<_> = retired.collect();
         plan.extend(retired);
-        // `since` dates the plan, so comparing it would make an unchanged plan look new.
+        // Ignore `since`, which records when the plan was made and would make an unchanged plan look new.
         let without_since = |member: GroupMembership| GroupMembership { since: 0, ..member };
         let is_current =
             |row: &AddressRow| row.membership.map(without_since) == plan.get(&row.address).copied().map(without_since);
@@ -98,7 +100,7 @@ impl Engine {
             return;
         }
         let is_safe = self.is_lossless(&placement);
-        // A regrouping that would drop a call waits. An unassigned address that becomes its own lead need not.
+        // Defer a regrouping that would drop a call. An unassigned address that becomes its own lead is not deferred.
         let is_due = |row: &AddressRow| changes(row) && (is_safe || (row.holder.is_none() && follows(row).is_none()));
         if self.state.addresses.values().any(is_due) {
             for row in self.state.addresses.iter_mut_if(is_due) {
@@ -109,7 +111,7 @@ impl Engine {
         }
     }
 
-    /// Moves each group whose holder is barred from a member to a node that can hold all of it.
+    /// Moves a group whose holder is barred from one of its addresses to a node that can hold them all.
     fn hand_over_partial_groups(&mut self) {
         let leads = self.state.addresses.values().filter(|row| row.follows.is_none() && row.lead() == row.address);
         let leads: Vec<_> = leads.filter_map(|row| Some((row.address, row.holder?))).collect();
@@ -159,7 +161,8 @@ impl Engine {
         placement
     }
 
-    /// Calls are ordered by age, so this usually stops at the first.
+    /// Whether any live leg predates the current plan. Calls are ordered by age, so the search usually stops at the
+    /// first call.
     fn has_legs_of_earlier_plan(&self) -> bool {
         let plan = self.state.addresses.values().find_map(|row| row.membership);
         let since = plan.map_or(0, |member| member.since);

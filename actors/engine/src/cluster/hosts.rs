@@ -1,5 +1,5 @@
-//! Host reports from nodes: service addresses that they cannot hold, their networks, and free disk space. These
-//! determine which addresses a site may use.
+//! Applies the reports that nodes send about their hosts: service addresses that they cannot hold, their networks, and
+//! free disk space. These determine which addresses a site may use.
 //!
 //! Invariant: an address that a node cannot hold is held by another node, or is unassigned if there is none.
 
@@ -72,7 +72,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// Records that a node can hold an address again, or can serve one that it kept.
+    /// Records that a node is no longer barred from an address, or has recovered from an outage during which it kept
+    /// the address.
     pub(crate) fn address_unbarred(&mut self, incarnation: Incarnation, address: IpAddr) -> Reply {
         if !self.is_live_incarnation(incarnation) {
             return Reply::Refused(Rejection::Stale);
@@ -104,7 +105,7 @@ impl Engine {
             return Reply::Refused(Rejection::Stale);
         };
         let disk = (host.disk != node.host.disk).then_some(host.disk);
-        // Sticky: it remains set after the node is gone.
+        // This flag is cluster-wide, and stays set after the reporting node is removed.
         self.state.meta.key_saved |= host.backups.key_saved;
         let has_new_subnets = node.host.networks != host.networks;
         node.host = host;

@@ -1,4 +1,4 @@
-//! Nodes, service addresses and sites.
+//! State transitions for node membership, address rebalancing, and applying a site configuration.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,7 +152,7 @@ impl Engine {
         let Some(node) = self.state.nodes.get(&id) else {
             return Reply::Refused(Rejection::NotFound(id.to_string()));
         };
-        // The node may have restarted since the verdict, which must not take down the new incarnation.
+        // The node may have restarted since it was declared down, and the new incarnation must stay up.
         if node.incarnation != incarnation {
             return Reply::Refused(Rejection::Stale);
         }
@@ -219,8 +219,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Removes a node that is down. The request was already audited before the node left the Raft group, which precedes
-    /// this command, so only a refusal is audited here.
+    /// Removes a node that is down. The request was already audited when the node left the Raft group, before this
+    /// command, so only a refusal is audited here.
     pub(crate) fn forget_node(&mut self, id: NodeId) -> Result<(), Rejection> {
         match self.state.nodes.get(&id) {
             None => return Err(Rejection::NotFound(id.to_string())),
@@ -331,7 +331,7 @@ impl Engine {
         }
         self.state.sites.insert(Arc::new(row));
         let removal = Removal { version, at: self.state.meta.now };
-        // The next owner of a name that a rollback has freed inherits no data either.
+        // When a rollback frees a name, purge its data too, so that the name's next owner inherits nothing.
         let data_mode = if rollback.is_some() && self.has_level(3) { RemovalMode::Purge } else { mode };
         self.retire_predecessors(rows, &site, removal, data_mode);
         if let Some(version) = rollback {
@@ -391,7 +391,8 @@ impl Engine {
         Reply::Site { version }
     }
 
-    /// Retains the rows of removed objects. An object whose name passes to another owner is removed first.
+    /// Retains the rows of objects removed from the site. An object whose name passes to another owner is treated as
+    /// removed first.
     fn retire_predecessors(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, mode: RemovalMode) {
         let ownership_history = self.ownership_history(&site.tenant);
         let mut remaining = Cow::Borrowed(site);

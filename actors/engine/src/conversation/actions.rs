@@ -32,7 +32,8 @@ impl Engine {
         self.state.batch.is_continued = !change.is_audited();
         let mut reply = self.message_reply(MessageId::default(), false);
         match change {
-            // A connector may start before its node has applied the hold.
+            // A connector may start fetching before its node has applied the restore hold, so enforce the hold here
+            // too.
             Change::Receive(strowger_model::conversation::InboundMessage { account, cursor: Some(_), .. })
             | Change::Cursor(account, _)
                 if self.state.meta.restore_hold.covers_account(&tenant, &account) =>
@@ -85,8 +86,8 @@ impl Engine {
     ) -> Result<ConversationReply, Rejection> {
         let row = self.load_conversation(rows, id).filter(|row| row.tenant == tenant);
         let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {id}")))?;
-        // Before the checks, because the first attempt may have changed the phase or the agent so that a retry fails
-        // them.
+        // Detect a retry before validating: the first attempt may have changed the phase or the agent, so the retry
+        // would fail the checks.
         if let Some(message) = detect_retry(rows, &row, agent.as_ref(), &action) {
             return Ok(self.message_reply(message, true));
         }
@@ -518,7 +519,8 @@ fn detect_retry(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>,
     is_done.then_some(message_id(row.id, row.messages))
 }
 
-/// Whether exactly one of the draft and the sent message is a reply to the customer.
+/// Whether the saved draft is unrelated to the sent message: one is addressed to the customer, and the other is a
+/// forward or part of a side thread.
 fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageContent) -> bool {
     let Some(draft) = read::draft(rows, row.id).filter(|draft| draft.text != sent.text) else {
         return false;

@@ -91,7 +91,8 @@ impl Engine {
     }
 
     pub(crate) fn mark_spam(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, agent: Option<&AgentId>) {
-        // An agent who was only offered it must still see it, to undo this.
+        // Record the acting agent even if they were only offered the conversation, so that they can still see it and
+        // undo this.
         if let Some(agent) = agent {
             row.agents.insert(agent.clone());
             row.agent = Some(agent.clone());

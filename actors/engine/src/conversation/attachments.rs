@@ -1,4 +1,5 @@
-//! Attachments are uploaded before the message that references them, and belong to one conversation.
+//! Attachment storage. An attachment is uploaded before the message that references it, and belongs to one
+//! conversation.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
@@ -92,7 +93,8 @@ impl Engine {
         Ok(id)
     }
 
-    /// Binds the attachments of a body to a conversation, all or none. Only its uploader can use an unbound one.
+    /// Binds a message's attachments to a conversation, either all or none. An unbound attachment can be used only by
+    /// its uploader.
     pub(crate) fn bind_attachments(
         &mut self,
         rows: &mut dyn Rows,

@@ -71,7 +71,7 @@ impl Engine {
         self.state.conversation_index.pools.values_mut().for_each(Dispatch::mark_all_dirty);
     }
 
-    /// A channel's searches in which a match may have become possible.
+    /// Takes a channel's dirty agent searches, which are those that may now find a match.
     pub(crate) fn take_channel_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
         self.state.conversation_index.pools.get_mut(&medium).map(Dispatch::take_dirty).unwrap_or_default()
     }

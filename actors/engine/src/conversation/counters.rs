@@ -1,7 +1,8 @@
 //! Conversation statistics. A conversation counts once, however often it is requeued or closed; below feature level 3,
 //! every occurrence counts.
 //!
-//! Spam and merged duplicates are retracted from the intervals that counted them.
+//! When a conversation is marked as spam or merged as a duplicate, its counts are subtracted from the intervals in
+//! which they were recorded.
 
 use std::mem::take;
 
@@ -36,7 +37,7 @@ impl Engine {
         }
     }
 
-    /// Counts a conversation as offered to its queue, unless it has been before.
+    /// Counts a conversation as entering its queue, unless it has entered that queue before.
     pub(crate) fn count_queue_entry(&mut self, row: &mut ConversationRow) {
         if self.has_level(3) {
             row.counts.is_revisit = !row.counts.queues.insert(row.queue.clone());
@@ -44,7 +45,8 @@ impl Engine {
         self.count_queue_event(row, None, StatsEvent::Entered);
     }
 
-    /// Counts an event of the current queue entry. A revisit counts only for an agent who is new to the conversation.
+    /// Counts an event of the current queue entry. If the conversation has been in this queue before, the event counts
+    /// only for an agent who has not handled it yet.
     pub(crate) fn count_queue_event(&mut self, row: &mut ConversationRow, agent: Option<&AgentId>, event: StatsEvent) {
         let subjects = if !row.counts.is_revisit {
             self.count_conversation(row, agent, |counters| counters.record(event));
@@ -56,7 +58,7 @@ impl Engine {
         } else {
             return;
         };
-        // Offers to agents are unbounded, and are never retracted.
+        // Offers and misses are not saved for retraction, because their number is unbounded.
         if self.has_level(3) && !matches!(event, StatsEvent::Offered | StatsEvent::Missed) {
             let now = self.state.meta.now.0;
             row.counts.counted_events.extend(subjects.into_iter().map(|subject| (now, subject, event)));
@@ -97,7 +99,8 @@ impl Engine {
         }
     }
 
-    /// Leaves `target` with the counts of a single conversation: the older one that was accepted, or else its own.
+    /// Merges the statistics of two conversations so that they count as one. The counts that remain are those of the
+    /// older conversation that was accepted, or else those of `target`.
     pub(crate) fn merge_counts(&mut self, source: &mut ConversationRow, target: &mut ConversationRow) {
         self.backfill_counts(source);
         self.backfill_counts(target);
@@ -109,7 +112,7 @@ impl Engine {
             true => (&*source, &mut *target),
             false => (&*target, &mut *source),
         };
-        // Each agent who has accepted either keeps one count.
+        // An agent who accepted only the duplicate keeps that count, so each agent is counted once.
         self.retract_queue_events(duplicate, |agent| !kept.agents.contains(agent));
         if keeps_source {
             target.counts.queues.insert(target.queue.clone());
@@ -120,7 +123,7 @@ impl Engine {
         self.retract_outcome(source);
 
         let (from, to) = (&mut source.counts, &mut target.counts);
-        // The earlier charge stays, since its statement may have been sent.
+        // Keep the earlier `handled` count, because it may already appear on a billing statement.
         if from.is_handled && (!to.is_handled || from.handled < to.handled) {
             std::mem::swap(&mut from.handled, &mut to.handled);
         }

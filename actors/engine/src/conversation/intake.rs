@@ -114,7 +114,8 @@ impl Engine {
         needs_context: bool,
     ) -> Result<Message, Rejection> {
         let texts = if needs_context { self.unanswered_texts(rows, row) } else { Vec::new() };
-        // Reserve their sequence numbers now; the copies are written once the message can no longer be rejected.
+        // Reserve sequence numbers for the copies now, but write them only once the inbound message can no longer be
+        // rejected.
         row.messages += u32::try_from(texts.len()).unwrap_or(0);
         let message = self.append_message(rows, row, MessageSender::Customer, content)?;
         self.copy_texts(rows, row, texts);
@@ -130,12 +131,13 @@ impl Engine {
         self.route_inbound(rows, row, is_new);
         let spec = self.account_spec(&row.tenant, &row.account).filter(|_| is_new && new.acknowledge);
         if let Some(text) = spec.and_then(|spec| spec.email.auto_reply.clone()) {
-            // A full outbox must not refuse inbound mail.
+            // Ignore the error: a full outbox must not cause inbound mail to be rejected.
             let _ = self.append_message(rows, row, MessageSender::Automatic, MessageContent::text(text));
         }
     }
 
-    /// A flood of new conversations must not lock out replies.
+    /// The limit on open conversations. Replies get extra headroom, so that a flood of new conversations cannot lock
+    /// them out.
     fn open_limit(&self, is_new: bool) -> usize {
         match !is_new && self.has_level(3) {
             true => limits::OPEN_CONVERSATIONS + limits::REOPENED_CONVERSATIONS,

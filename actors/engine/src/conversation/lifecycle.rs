@@ -20,7 +20,8 @@ use strowger_model::statistics::counters::StatsEvent;
 use crate::Engine;
 
 impl Engine {
-    /// Links the customer who has the party's address, unless it is ambiguous. A chat visitor is never matched.
+    /// Links the conversation to the customer with the party's address, unless several customers share it. Chat
+    /// visitors are never matched by address.
     pub(crate) fn identify_party(&self, rows: &dyn Rows, row: &mut ConversationRow) -> Option<Customer> {
         let customer = match &row.customer {
             Some(id) => read_customer(rows, &row.tenant, id)?,
@@ -36,9 +37,10 @@ impl Engine {
         Some(customer)
     }
 
-    /// The queue that a conversation can enter now: its own, or the account's if its own was removed.
+    /// The queue that a conversation can enter now: its current queue, or the account's queue if the current one was
+    /// removed.
     pub(crate) fn admitting_queue(&self, row: &ConversationRow) -> Option<QueueName> {
-        // Business hours gate new work, not transfers.
+        // Business hours apply only to new work, not to transfers.
         let is_new = is_new_work(row) && !awaits_owner(row);
         let site = self.site(&row.tenant).filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
         let fallback = site.accounts.get(&row.account).map(|spec| &spec.queue);
@@ -50,7 +52,8 @@ impl Engine {
         self.end_conversation_phase(row, StatsEvent::Overflowed);
         self.drop_departed_owner(row);
         let now = self.state.meta.now;
-        // An owned conversation keeps its seniority; behind the queue's backlog, its owner would never reach it.
+        // An owned conversation keeps its original queue position. If it went to the back of the backlog, it would
+        // never be offered to its owner.
         let is_reopened = row.closed().is_some() && row.owner.is_none();
         (row.queue, row.survey_pending) = (queue, false);
         row.queues.insert(row.queue.clone());
@@ -61,7 +64,8 @@ impl Engine {
         row.queues.insert(queue.clone());
         row.queue = queue.clone();
         let customer = self.identify_party(rows, row);
-        // The pools require `order` to increase with `since`. A requeued conversation keeps its seniority.
+        // The pools require `order` to increase with `since`. A requeued conversation keeps its original queue
+        // position.
         let (order, since) = if is_reopened { (self.mint_id(), now) } else { (row.id.0, row.started_at) };
         let spec = site.queues.get(&queue);
         let (preferred, sticky_ms) = self.conversation_reservation(row, customer.as_ref()).unzip();
@@ -136,7 +140,8 @@ impl Engine {
         row.owner.take_if(|owner| Some(&*owner) != current.as_ref()).is_some()
     }
 
-    /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
+    /// The queue that a waiting conversation overflows to. Overflow targets other than queues apply only to calls, and
+    /// a conversation never enters the same queue twice.
     pub(crate) fn conversation_overflow(&self, row: &ConversationRow, is_entering: bool) -> Option<QueueName> {
         let queue_entry =
             row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty() && !row.is_assigned())?;
@@ -186,7 +191,8 @@ impl Engine {
         StatsEvent::Answered { wait_ms, in_target: wait_ms <= self.conversation_settings(row).sl_ms }
     }
 
-    /// Accounts for the current phase: queue time, counted as `departure`, or handle time.
+    /// Records the time spent in the current phase, as wait time or handle time. Leaving a queue is counted as the
+    /// `departure` event.
     pub(crate) fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: StatsEvent) {
         self.backfill_counts(row);
         if let Some(queue_entry) = row.queue_entry() {
@@ -318,7 +324,7 @@ impl Engine {
     }
 }
 
-/// False for a transfer, which comes from a queue or an agent.
+/// Whether the conversation is new work rather than a transfer from a queue or an agent.
 fn is_new_work(row: &ConversationRow) -> bool {
     row.queue_entry().is_none() && !row.is_active()
 }

@@ -1,5 +1,6 @@
-//! Conversation state transitions. Each one modifies a copy of the row and ends with `save_conversation`, which updates
-//! all derived state. Any rejection happens before the first side effect.
+//! State transitions for conversations on digital channels (chat, e-mail, SMS and fax). Each transition modifies a copy
+//! of the row and ends with `save_conversation`, which updates all derived state. Any rejection happens before the
+//! first side effect.
 
 mod actions;
 mod addressing;

@@ -1,7 +1,8 @@
-//! Messages and their delivery: queued, claimed under a lease, settled, confirmed by receipts.
+//! The outbox. An outbound message is queued, claimed by a connector under a lease, settled with the send result, and
+//! confirmed by delivery receipts.
 //!
-//! A claimed message stays in the outbox, due at the end of its lease. The next claim finds it there if its connector
-//! has failed, so no message leaves the outbox without a status.
+//! A claimed message stays in the outbox and becomes due again when its lease expires. If its connector has failed, the
+//! next claim finds it there, so no message leaves the outbox without a delivery status.
 
 use std::collections::BTreeSet;
 
@@ -116,7 +117,7 @@ impl Engine {
         }
     }
 
-    /// Makes the message that was waiting for `finished` due now.
+    /// Makes the next message in the sequence due immediately, now that `finished` no longer blocks it.
     fn release_successor(&mut self, rows: &mut dyn Rows, row: &ConversationRow, finished: &Message) -> Option<()> {
         let (now, next) = (self.state.meta.now, self.sequence_head(rows, row, finished)?);
         if next.id > finished.id && next.status == MessageStatus::Queued && next.due > Some(now) {
@@ -126,7 +127,8 @@ impl Engine {
         Some(())
     }
 
-    /// Adds a message to the outbox or the problem list, as its status requires, or removes it.
+    /// Adds a message to the outbox or the problem list, depending on its status. If `add` is false, removes it
+    /// instead.
     pub(crate) fn index_message(&mut self, rows: &mut dyn Rows, row: &ConversationRow, message: &Message, add: bool) {
         let key = match message.due {
             Some(due) => keys::outbox_key(row, due, message.id),
@@ -230,7 +232,7 @@ impl Engine {
     /// Marks all outbox messages as unknown after a restore: the old cluster has probably sent them.
     pub(crate) fn mark_outboxes_unknown(&mut self, rows: &mut dyn Rows) {
         for account in self.state.accounts.keys().cloned().collect::<Vec<_>>() {
-            // Newest first, so that the head of the outbox is searched for only at the end.
+            // Iterate newest first, because removing the head of the outbox triggers a scan for the new head.
             for (_, id) in read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX).into_iter().rev() {
                 let Ok((row, message)) = self.load_message(rows, &account, id) else {
                     continue;
@@ -300,7 +302,7 @@ impl Engine {
     ) -> Option<MessageId> {
         let id = read::resolve_alias(rows, &keys::alias_key(AliasKind::Part, (&account.0, &account.1, ""), &part))?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
-        // Any other receipt is a duplicate, or belongs to an earlier attempt.
+        // Only receipts for the current attempt count. Any other is a duplicate or belongs to an earlier attempt.
         let is_sent = message.status == MessageStatus::Sent;
         if is_sent && message.parts.contains_key(&part) || message.accepted.contains(&part) {
             self.update_message(rows, &row, message, |message| {

@@ -30,7 +30,8 @@ impl Engine {
         account: &TenantKey<AccountId>,
         from: TimeMs,
     ) -> Vec<(TimeMs, MessageId)> {
-        // Probes rotate through the whole outbox, so that a poison reply cannot hold the breaker open.
+        // While the circuit breaker is probing, no message has priority. Otherwise one reply that always fails could be
+        // chosen for every probe and keep the breaker open.
         if self.state.accounts.get(account).is_none_or(|row| row.is_probing) {
             return Vec::new();
         }

@@ -7,8 +7,8 @@ use strowger_model::ports::{Rows, Table};
 use crate::Engine;
 
 impl Engine {
-    /// Deletes the files that `previous` has and `redacted` lacks, including from forwards and the draft. The original
-    /// is always removed from `redacted`, since it contains the full text.
+    /// Deletes the files that `previous` has and `redacted` lacks, and removes them from later forwards and the draft.
+    /// The raw original message is always removed from `redacted`, since it contains the full text.
     pub(crate) fn erase_message_files(
         &mut self,
         rows: &mut dyn Rows,

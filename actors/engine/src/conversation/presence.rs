@@ -36,7 +36,8 @@ impl Engine {
         }
     }
 
-    /// Keeps chat online when level 3 is activated. Only the inboxes of agents who never took a chat can then time out.
+    /// Treats agents' inboxes as connected when feature level 3 is activated, so that chat stays online. Only the
+    /// inboxes of agents who have never taken a chat can then time out.
     pub(crate) fn assume_inboxes_connected(&mut self) {
         let agents = self.state.agents.iter().filter(|_| self.uses_chat());
         let agents: Vec<_> = agents.map(|(key, agent)| (key.clone(), agent.signed_in)).collect();
@@ -52,8 +53,8 @@ impl Engine {
         }
     }
 
-    /// Stops assuming presence: an agent who handles a chat while their inbox is connected has a client that reports
-    /// it.
+    /// Stops assuming that an agent's inbox is connected. Handling a chat while connected shows that their client
+    /// reports presence.
     pub(crate) fn end_assumed_inbox(&mut self, key: &TenantKey<AgentId>) {
         let inbox = self.state.agents.get(key).map(|agent| &agent.inbox);
         if inbox.is_some_and(|inbox| inbox.is_assumed && inbox.is_connected)

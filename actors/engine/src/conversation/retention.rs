@@ -46,7 +46,8 @@ impl Engine {
                 self.delete_attachment(rows, &stored);
             }
         }
-        // Sealed levels hash these before the other children.
+        // Delete the routing explanations before the other child rows: the state hash of sealed feature levels depends
+        // on this order.
         self.writer(rows).delete_children(Table::Conversation, &key, Some(Table::Explanation));
         let account = self.account_row(&row.tenant, &row.account);
         account.attachment_bytes = account.attachment_bytes.saturating_sub(row.attachment_bytes);
@@ -110,7 +111,7 @@ impl Engine {
             let Some(row) = row else { continue };
             let retention_ms = CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
             if row.closed().is_some_and(|(at, _)| self.retention_age(None, at) > retention_ms) {
-                // No message leaves the outbox without a status.
+                // Keep a conversation while it has messages in the outbox, so that each one gets a delivery status.
                 let messages = read::messages(rows, row.id, 0, row.messages as usize);
                 if messages.iter().any(|message| message.due.is_some()) {
                     continue;

@@ -1,7 +1,7 @@
-//! Follow-up rules for conversations: timeouts, unavailable agents, and offers.
+//! Rules that run on conversations after each command: timeouts, unavailable agents, and offers.
 //!
-//! They examine only what the command changed. Any remaining work becomes a deadline, so that a restarted node makes
-//! the same decisions as its peers.
+//! The rules examine only what the command changed. Any remaining work is scheduled as a deadline, so that a restarted
+//! node makes the same decisions as its peers.
 
 use std::mem::take;
 
@@ -127,7 +127,8 @@ impl Engine {
         }
     }
 
-    /// Unlike missed calls, timeouts do not make an agent Not ready: one who has no desktop must still get calls.
+    /// Counts a timeout against an agent. Unlike missed calls, timeouts do not set the agent to Not ready, because an
+    /// agent without a desktop must still receive calls.
     fn count_timeout(&mut self, row: &ConversationRow, agent: &AgentId, cause: &str) {
         self.conversation_event("interaction.missed", row, [("cause", Value::from(cause))]);
         let max_missed = self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.missed_max);
@@ -213,7 +214,8 @@ impl Engine {
             let (precedence, work_item, next) = pools.next_caller(search, cursor, scan)?;
             let row = self.state.conversations.get(&InteractionId(work_item.0))?;
             let mut waits_for_call = false;
-            // Otherwise overlapping chats could starve a waiting call indefinitely.
+            // A conversation that blocks calls yields to a waiting call of higher precedence. Otherwise overlapping
+            // chats could starve that call indefinitely.
             let mut is_free = |agent: &&AgentId| {
                 let yields = row.is_blocking()
                     && self.state.dispatch.top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
@@ -257,7 +259,7 @@ impl Engine {
             (settings.accept_ms, settings.auto_accept)
         };
         if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
-            // An assignment survives an offer that a call interrupts.
+            // An assigned conversation stays reserved for its owner, in case a call interrupts the offer.
             if row.reopened != Some(ReopenCause::Assigned) {
                 queue_entry.reserved_until = None;
             }
@@ -320,7 +322,8 @@ impl Engine {
         Some(explanation)
     }
 
-    /// The final rule: sends the messages that other rules queued, does housekeeping, and schedules unfinished routing.
+    /// Runs after all other rules: sends the messages that they queued, does housekeeping, and schedules unfinished
+    /// routing.
     pub(crate) fn finish_conversations(&mut self, rows: &mut dyn Rows) {
         for (tenant, outbound) in take(&mut self.state.batch.conversations.outbound) {
             let account = outbound.account.clone();

@@ -65,7 +65,8 @@ impl Engine {
         let (finished, open): (Vec<&SmsPartsRow>, Vec<&SmsPartsRow>) =
             related.partition(|row| row.state == Reassembly::Finished);
         let is_duplicate = finished.iter().any(|row| row.parts.get(&number) == Some(&part));
-        // Different content under the same part number belongs to the next text that reuses this reference.
+        // If a stored part has the same number but different content, the new part belongs to another SMS that reuses
+        // the concatenation reference.
         let matching = open.into_iter().rfind(|row| row.parts.get(&number).is_none_or(|stored| *stored == part));
         let mut row = match matching.cloned() {
             Some(row) => row,
@@ -94,7 +95,8 @@ impl Engine {
         Ok(SmsPartsRow { id, tenant, envelope, parts: BTreeMap::new(), at, state: Reassembly::Duplicate })
     }
 
-    /// A pending text waits for its connector for as long as the account exists.
+    /// Drops reassembly state after the redelivery window. A pending SMS is kept for its connector as long as the
+    /// account exists.
     pub(crate) fn expire_sms_parts(&mut self, id: u64) {
         let Some(row) = self.state.sms_parts.get(&id) else {
             return;

@@ -1,5 +1,5 @@
-//! SMS STOP and START keywords. While STOP is a DNC entry's only reason, the entry lists the accounts that received
-//! one; only then can START remove it.
+//! SMS STOP and START keywords. A DNC entry that was created only by STOP lists the accounts that received the keyword.
+//! START can remove such an entry, but not one that has any other reason.
 
 use std::collections::BTreeSet;
 

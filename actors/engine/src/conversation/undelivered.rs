@@ -14,7 +14,8 @@ use crate::Engine;
 use crate::conversation::save::message_id;
 
 impl Engine {
-    /// Records that the server accepted a message for all but these recipients. The attempt is settled afterwards.
+    /// Records that the server accepted a message for all but the `rejected` recipients. The attempt's result is
+    /// reported separately afterwards.
     pub(crate) fn record_rejected(
         &mut self,
         rows: &mut dyn Rows,
@@ -98,7 +99,8 @@ impl Engine {
         envelope.dedup();
         self.check_recipients(row, &envelope)?;
         if is_same_address(&old, &row.party.address) && !is_same_address(&old, &to) {
-            // An erasure of the address that the customer wrote from must still find the conversation.
+            // Keep the address that the customer wrote from, so that an erasure by that address still finds the
+            // conversation.
             if row.direction == Direction::In && row.party.claimed.is_empty() {
                 row.party.claimed.clone_from(&old);
             }

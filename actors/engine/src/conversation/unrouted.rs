@@ -103,7 +103,8 @@ impl Engine {
         Ok(id)
     }
 
-    /// Indexes the thread for later mail, without taking a key from a live conversation.
+    /// Indexes an imported thread so that later mail can find it. Existing aliases are not overwritten, since a live
+    /// conversation may use them.
     fn index_history(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &InboundMessage, id: MessageId) {
         let party = (tenant, &new.account, new.from.address.as_str());
         for key in &new.thread {

@@ -1,7 +1,7 @@
 //! Runs each case action once.
 //!
-//! An internal action commits with its trigger. A remote or failed one gets a job row, which the completing commit
-//! deletes, so a repeated completion is a no-op.
+//! An internal action takes effect in the same commit as its trigger. A remote or failed action is stored as a job row.
+//! Completing the job deletes that row in the same commit, so a repeated completion is a no-op.
 
 use std::collections::BTreeSet;
 
@@ -83,7 +83,8 @@ impl Engine {
         action.once_key(rows, self.site(&case.tenant)?, case)
     }
 
-    /// Retries the failed actions of a corrected case. A failed webhook may have had an effect, so it needs an operator.
+    /// Retries the failed actions of a corrected case. Webhooks are left to an operator, because a failed request may
+    /// still have had an effect.
     fn retry_failed_case_actions(&mut self, rows: &mut dyn Rows, case: &Case) {
         for run in &case.actions {
             if run.result.is_none()
@@ -104,7 +105,7 @@ impl Engine {
         (queue, item): (&QueueId, &str),
         fields: Variables,
     ) -> Result<Reply, Rejection> {
-        // A former leader's response still settles a job that has become unknown.
+        // A late response from a former leader still completes a job whose state has become unknown.
         let row = queue.row(&*rows, item).filter(|row| row.status.state != JobState::Discarded);
         let job = row.ok_or(Rejection::Stale)?.status.job;
         let id = job.entity.parse::<CaseId>().ok();
@@ -134,7 +135,8 @@ impl Engine {
         let mut after = before.clone();
         if let Some(run) = after.actions.iter_mut().rfind(|run| run.item() == item) {
             run.result = Some(result);
-            // A retry may have used a corrected value. A webhook is only ever sent with its trigger's value.
+            // Update the `once_per` key, since a retry may have used a corrected value. Webhooks keep their key,
+            // because they always send the value from when they were triggered.
             if !matches!(action.effect, CaseEffect::Webhook(_)) {
                 run.once_key = once_key.filter(|_| is_done);
             }

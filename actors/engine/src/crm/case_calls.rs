@@ -61,7 +61,8 @@ impl Engine {
         }
     }
 
-    /// Ends the action tasks whose trigger this change has reversed, or that would call the wrong customer.
+    /// Ends tasks added by case actions if this change has reversed their trigger, or if they would now call the wrong
+    /// customer.
     fn end_outdated_tasks(&mut self, rows: &mut dyn Rows, before: &Case, after: &Case) {
         use CaseTrigger::{AppointmentReminder, Booked, Cancelled, Closed, NoShow, Waiting};
 
@@ -98,7 +99,7 @@ impl Engine {
         others.any(|other| other.state.is_open() && !self.is_action_task(other))
     }
 
-    /// Whether a case action added the task, in which case it has no bearing on a promised callback.
+    /// Whether the task was added by a case action. Such tasks do not affect the case's promised callback.
     pub(crate) fn is_action_task(&self, task: &Task) -> bool {
         self.site(&task.tenant).is_some_and(|site| {
             let effect = CaseEffect::Task(task.campaign.clone());

@@ -137,7 +137,8 @@ impl Engine {
             },
             subject,
             content,
-            // A message to a third party is about the customer too, and is erased with them.
+            // Link the customer even if the recipient is a third party, so that erasing the customer also erases this
+            // message.
             customer: case.content.customer.clone(),
             case: Some(case.id),
             ..OutboundMessage::default()

@@ -129,8 +129,8 @@ impl Engine {
         self.write_derived_change(rows, tenant, CaseChange::Open(new), by);
     }
 
-    /// The remote party's newest open case of this kind for the same client. A non-customer is identified by a verified
-    /// number.
+    /// The remote party's newest open case of this kind for the same client. A party who is not a known customer is
+    /// matched by number, but only if the number is verified.
     fn open_case_of_party(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId, kind: &KindName) -> Option<Case> {
         let context = self.case_call_context(rows, tenant, call).ok()?;
         let customer = context.customer.and_then(|id| read_customer(rows, tenant, &id));

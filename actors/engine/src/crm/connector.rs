@@ -36,7 +36,8 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        // Anonymous callers are not looked up. A caller awaiting the ACK is looked up on entering the queue.
+        // Anonymous callers are not looked up. If the call is still waiting for its ACK, the lookup happens when it
+        // enters the queue.
         let is_eligible = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
         let is_eligible = is_eligible && call.leg_awaiting_ack().is_none();
         let is_eligible = is_eligible && !call.data.is_identified && !failed_verification(&call.data.variables);
@@ -49,7 +50,7 @@ impl Engine {
         let Some((name, spec)) = crm.filter(|(_, spec)| spec.customer_lookup.is_some()) else {
             return;
         };
-        // Another queue may use another client's CRM, so only skip a lookup in the same one.
+        // A new queue may use a different client's CRM, so skip the lookup only if this CRM has already been queried.
         if call.screen_pop.as_ref().is_some_and(|screen_pop| screen_pop.from == *name) {
             return;
         }

@@ -42,10 +42,12 @@ pub(crate) enum UpsertResult {
 }
 
 impl Engine {
-    /// Matches a new call to a customer. Among customers who share the number, those of the called client rank first,
-    /// then those with no client; customers of other clients never match. Ties go to the most recently contacted, then
-    /// the lowest id. An unverified number matches no one, because priority and preferred agent are only for the real
-    /// customer. An internal call from an extension is matched by that extension's external numbers.
+    /// Matches a new call to a customer.
+    ///
+    /// If several customers share the number, those of the called client rank first, then those with no client;
+    /// customers of other clients never match. Ties go to the most recently contacted, then to the lowest ID. An
+    /// unverified number never matches, so that an impostor cannot get a customer's priority or preferred agent. An
+    /// internal call is matched by the calling extension's external numbers.
     pub(crate) fn match_customer(&self, rows: &dyn Rows, arrived: &CallArrived) -> Option<CustomerMatch> {
         if !arrived.from.is_authenticated() || failed_verification(&arrived.data) {
             return None;
@@ -327,7 +329,7 @@ impl Engine {
     /// segmenter.
     fn import_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, batch: ImportBatch, progress: &mut ImportRow) {
         self.state.batch.dirty_customers.by_import = true;
-        // The next run of a CRM sync would repeat whatever was undone.
+        // CRM syncs get no undo journal, because their next run would reapply whatever was undone.
         let is_journalled = self.has_level(3) && !CrmSyncName::is_import_id(&progress.id);
         self.state.batch.imported = is_journalled.then(Vec::new);
         let by = || WrittenBy::Import(progress.id.clone());
@@ -415,7 +417,7 @@ impl Engine {
                 last_contact_at: before,
             })
         });
-        // The last contact's time may just have been corrected.
+        // Ignore the stored last contact time if this row has just corrected it.
         let previous = before.filter(|at| Some(*at) != imported.moved_from);
         let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
         let newest = newest.first().and_then(|(_, row)| decode_row::<Interaction>(row));

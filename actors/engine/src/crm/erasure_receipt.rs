@@ -9,7 +9,8 @@ use strowger_state::tables::{self, PersonalData};
 use crate::Engine;
 
 impl Engine {
-    /// Runs a step of an erasure and adds to its receipt. The first step's reply has the ID.
+    /// Runs one step of an erasure, and adds the rows that it changed to the erasure's receipt. For the first step,
+    /// `id` is `None` and the ID is taken from the reply.
     pub(crate) fn with_receipt(
         &mut self,
         rows: &mut dyn Rows,
@@ -38,7 +39,8 @@ impl Engine {
         reply
     }
 
-    /// For redactions, and for deletions that are written at the end of the entry.
+    /// The receipt's counters for a table. Used for changes that `CountingRows` cannot see: redactions, and deletions
+    /// that are written at the end of the log entry.
     pub(crate) fn count_erased(&mut self, table: Table) -> &mut RowCounts {
         self.state.batch.erased.entry(table).or_default()
     }

@@ -1,12 +1,12 @@
-//! Data subject erasure: first from in-memory state, then the customer record with all its dependent rows, then from
-//! every other row that mentions the person.
+//! Data subject erasure. The person is removed first from in-memory state, then from the customer record and its
+//! dependent rows, and finally from every other row that mentions them.
 //!
-//! Scanning the tables may take minutes, so one node does it and proposes its matches in small batches. Each row's fate
-//! is decided here, by the same function that the node used to match it. If that node fails, another resumes after the
-//! last scanned row.
+//! Scanning the tables may take minutes, so one node does it and proposes its matches in small batches. This module
+//! decides whether to delete or redact each row, using the same function that the node used to match it. If that node
+//! fails, another resumes after the last scanned row.
 //!
-//! Invariants: a call that was live when the erasure was requested ends first; recordings on hold are retained; call
-//! statistics are unchanged, because CDRs are anonymised rather than deleted.
+//! Invariants: the erasure waits for any of the person's calls that were live when it was requested; recordings on hold
+//! are retained; call statistics are unchanged, because CDRs are anonymised rather than deleted.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::acd::last_contact::contact_key;
@@ -74,7 +74,8 @@ fn resolve_subject(
     }
     let number = request.number;
     let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
-    // A restore may bring back an owner whom an earlier erasure is about to delete again.
+    // Skip this check for an erasure that is replayed after a restore: the restore may have brought back a customer
+    // with this number, whom an earlier erasure is about to delete again.
     match customers_by_number(rows, tenant, number).first().filter(|_| request.original.is_none()) {
         Some(owner) => {
             let id = &owner.profile.id;
@@ -245,8 +246,8 @@ impl Engine {
         Ok(Reply::More)
     }
 
-    /// Erases anything that could write the person into a table already scanned: callbacks, open conversations, and
-    /// tasks that have only the number. Returns true if tasks may remain.
+    /// Erases pending work that could write the person's data back into a table that has already been scanned:
+    /// callbacks, open conversations, and tasks linked only by number. Returns true if more tasks may remain.
     fn erase_pending_work(
         &mut self,
         rows: &mut dyn Rows,
@@ -327,7 +328,7 @@ impl Engine {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
-                // Most of these are about other people, so the receipt does not count them.
+                // Most redacted idempotency rows concern other people, so the receipt does not count them.
                 ErasureAction::Redact(erased) if table == Table::Idempotency => {
                     self.writer(rows).put_bytes(table, key, erased);
                 }

@@ -1,5 +1,5 @@
-//! DNC entries added by an import. They are attributed to the import until another writer adds the same number, and
-//! only until then can an undo remove them.
+//! DNC entries added by an import. An entry is attributed to the import until another writer adds the same number.
+//! After that, undoing the import no longer removes it.
 
 use strowger_model::command::{ImportBatch, Rejection, Reply};
 use strowger_model::crm::undo_journal::ImportedChange;
@@ -22,7 +22,8 @@ impl Engine {
         batch: ImportBatch,
         numbers: Vec<E164>,
     ) -> Result<Reply, Rejection> {
-        // A row flags both the numbers in the file and those that the customer already had.
+        // Each row can add both the numbers in the file and those that the customer already had, hence the factor of
+        // two.
         if numbers.len() > batch.rows.len() * 2 * limits::CUSTOMER_NUMBERS {
             return Err(Rejection::Unreadable);
         }

@@ -17,8 +17,8 @@ use super::cases::CaseCallContext;
 use crate::Engine;
 
 impl Engine {
-    /// Saves an agent's lead input. If all input is cleared, the lead is deleted; a lead that predates the call only
-    /// leaves its owner's list.
+    /// Saves an agent's lead input. If all input is cleared, a lead created in this call is deleted, whereas an older
+    /// lead is only removed from its owner's follow-up list.
     pub(crate) fn write_lead(
         &mut self,
         rows: &mut dyn Rows,

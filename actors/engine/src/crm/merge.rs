@@ -1,10 +1,10 @@
 //! Merges duplicate customers.
 //!
-//! The customer record and all in-memory state change with the command. Contacts, records, cases and tasks are moved in
-//! batches (`merge_batches.rs`).
+//! The merge command itself updates the customer record and all in-memory state. Contacts, records, cases and tasks are
+//! moved afterwards in batches (see `merge_batches`).
 //!
-//! Invariants: a merged id resolves to the surviving customer, never to another merged id; DNC entries stay in force,
-//! whichever of the two had the numbers.
+//! Invariants: a merged ID resolves to the surviving customer, never to another merged ID; the DNC entries of both
+//! customers stay in force.
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::agent::AgentRow;

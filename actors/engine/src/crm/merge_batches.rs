@@ -21,7 +21,8 @@ use crate::Engine;
 use crate::crm::cases::first_cases;
 
 impl Engine {
-    /// Continues pending merges, one per log entry, so that calls are not delayed by several.
+    /// Continues pending merges. Only one batch is moved per log entry, so that concurrent merges do not delay call
+    /// handling.
     pub(crate) fn continue_merges(&mut self, rows: &mut dyn Rows) {
         let mut due = std::mem::take(&mut self.state.batch.merges).into_iter();
         let first = due.next();
@@ -119,8 +120,8 @@ impl Engine {
         tasks.len()
     }
 
-    /// Ends a duplicate task, so that a merge does not cause two calls for one campaign. Tasks for a case and tasks in
-    /// progress are kept. Otherwise, a task agreed with the customer takes precedence.
+    /// Ends one of two open tasks in the same campaign, so that the merged customer is not called twice. Tasks for a
+    /// case and tasks in progress are never ended. Otherwise, a task agreed with the customer is the one kept.
     fn end_duplicate_task(&mut self, rows: &mut dyn Rows, into: &CustomerId, task: &Task) {
         if !task.state.is_open() {
             return;
@@ -237,7 +238,7 @@ impl Engine {
                 targets.extend(index_rows(tenant, &profile));
             }
         }
-        // These two keys bound all contacts.
+        // These two keys span the key range of all the customer's contacts.
         let timeline = keys::timeline(tenant, from);
         let end = [timeline.as_slice(), &[u8::MAX; 16]].concat();
         targets.extend([timeline, end].map(|key| (Table::Interaction, key)));

@@ -51,7 +51,8 @@ impl Engine {
         }
         let mut writer = self.writer(rows);
         writer.put(Table::CustomerImport, &keys::import_run(tenant, id), &run);
-        // Further batches are then refused, and `--resume` starts from the first row.
+        // Deleting the progress row causes further import batches to be refused, and `--resume` to start from the first
+        // row.
         let key = keys::import(tenant, &run.import);
         if writer.read::<ImportRow>(Table::CustomerImport, &key).is_some_and(|row| row.run == Some(id)) {
             writer.delete(Table::CustomerImport, &key);
@@ -82,7 +83,7 @@ impl Engine {
     }
 
     fn undo_batch(&mut self, rows: &mut dyn Rows, tenant: &TenantId, run: &mut ImportRun) {
-        // Like the import, it emits no event per customer.
+        // Like the import itself, an undo emits no per-customer events.
         self.state.batch.dirty_customers.by_import = true;
         let calls = self.state.calls.values().map(|row| &row.customer);
         let conversations = self.state.conversations.values().map(|row| &row.customer);
@@ -131,7 +132,8 @@ impl Engine {
         }
     }
 
-    /// A created row that is already gone counts as reverted.
+    /// Reverts one journalled change. If the import created a row that has since been deleted, the change counts as
+    /// reverted.
     fn revert_change(
         &mut self,
         rows: &mut dyn Rows,
@@ -265,8 +267,8 @@ impl Engine {
     }
 }
 
-/// Whether deleting the customer would destroy work done since the import. Unattempted tasks do not count, because a
-/// campaign rule lists imported customers immediately.
+/// Whether deleting the customer would destroy work done since the import. Unattempted tasks do not count, because
+/// campaign rules create tasks for imported customers immediately.
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
     let cases = first_cases(CaseList::Customer(id.clone()), 1);

@@ -19,7 +19,8 @@ impl Engine {
         }
     }
 
-    /// Appends changes to the journal. The first ones start a run, whose id is stored in `progress`.
+    /// Appends changes to the undo journal. The first changes of an import start a new run, whose ID is stored in
+    /// `progress`.
     pub(crate) fn append_to_journal(
         &mut self,
         rows: &mut dyn Rows,

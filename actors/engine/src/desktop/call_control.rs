@@ -1,8 +1,8 @@
 //! Third-party call control from the agent desktop: answer, decline, hold, resume and hang up.
 //!
 //! Only features that every phone supports are used. To answer, the phone is redialled with auto-answer; the first leg
-//! is cancelled beforehand, so that a single-line phone is free. A commanded hold is done in the PBX: the phone's
-//! session is unchanged, and it receives silence.
+//! is cancelled beforehand, so that a single-line phone is free. A hold requested from the desktop is performed in the
+//! PBX: the phone's SIP session is unchanged, and it receives silence.
 //!
 //! Invariants: only administrators can auto-answer another user's phone; a hold started on the phone must be ended
 //! there.
@@ -32,7 +32,7 @@ impl Engine {
         Ok((call, Some(row)))
     }
 
-    /// The ringing phone legs of this agent, or else of the first ringing party.
+    /// The agent's ringing phone legs. Without an agent, those of the first ringing party.
     fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
         let is_candidate = |leg: &&LegRow| {
             let is_match = match row {
@@ -100,7 +100,8 @@ impl Engine {
         }
     }
 
-    /// Holds or resumes a call on behalf of the agent, or else of the called party in preference to the caller.
+    /// Holds or resumes a call on behalf of the agent. Without an agent, acts for an internal party, preferring the
+    /// callee to the caller.
     pub(crate) fn hold_by_command(
         &mut self,
         tenant: &TenantId,
@@ -253,7 +254,7 @@ impl Engine {
         let row = self.state.calls.of_tenant(tenant, call)?;
         let has_bot_spoken =
             self.has_level(3) && row.bot_session().is_some_and(|session| session.status == BotStatus::Active);
-        // As if the calling extension had hung up.
+        // Record these cases as cancelled, as if the calling extension had hung up.
         let is_cancel = self.has_level(3)
             && (row.is_ringing_first_party() && row.task.is_none() || row.is_ringing() && row.from.extension.is_some());
         let ending = match (&row.ending, row.answered_at) {

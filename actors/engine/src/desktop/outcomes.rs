@@ -100,7 +100,7 @@ impl Engine {
         let called = call.case.map(|case| (key.0.clone(), case, call.started_at));
         self.state.batch.cases.called.extend(called);
         let agent = self.state.agents.get(&key);
-        // A call in wrap-up remains the agent's last call.
+        // Do not replace the last call of an agent who is still wrapping it up.
         let is_free = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
         let agent = agent.filter(is_free);
         // A campaign call counts even if the agent signed out during it.
@@ -109,7 +109,7 @@ impl Engine {
             return;
         }
         let task = self.task_handled_by(call, &key.1, None);
-        // An earlier handler of the task who was only consulted gets no second wrap-up.
+        // An agent who handled the task earlier, and was only consulted on this leg, gets no second wrap-up.
         if task.is_some() && !is_own_task {
             return;
         }
@@ -267,8 +267,8 @@ impl Engine {
         author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
     }
 
-    /// Rejects a non-agent's annotation of a call that the tenant never had or whose CDR was deleted. Both cases get
-    /// the same rejection.
+    /// Rejects a non-agent's annotation of a call that does not belong to the tenant or whose CDR was deleted. Both
+    /// cases get the same rejection.
     pub(crate) fn check_annotated_call(
         &self,
         rows: &dyn Rows,
@@ -294,7 +294,7 @@ impl Engine {
         self.check_call_exists(rows, tenant, *call)
     }
 
-    /// Rejects a call that the tenant never had or whose CDR was deleted.
+    /// Rejects a call that does not belong to the tenant or whose CDR was deleted.
     pub(crate) fn check_call_exists(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
         let exists = live.unwrap_or_else(|| self.ended_call_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant));
@@ -314,7 +314,7 @@ impl Engine {
         Err(Rejection::NotFound(format!("talk of yours in {call}")))
     }
 
-    /// Refuses an outcome that is neither shared nor the client's.
+    /// Refuses an outcome unless it is shared by all clients or defined for this client.
     pub(crate) fn check_outcome_exists(
         &self,
         tenant: &TenantId,
@@ -355,7 +355,8 @@ impl Engine {
         (name, note): (String, Option<String>),
     ) -> Result<(), Rejection> {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
-        // The built-in outcome depends on the CDR, so callers check it.
+        // Whether the built-in answering machine outcome is allowed depends on the CDR, so this function's callers
+        // check it.
         if !self.is_machine_outcome(&name) {
             self.check_outcome_exists(tenant, client, &name)?;
         }

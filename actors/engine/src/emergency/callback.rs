@@ -1,6 +1,6 @@
 //! The emergency callback window. For an hour after an extension calls an emergency service, a return call rings its
-//! phones regardless of its settings and never goes to voicemail. [`emergency`](crate::emergency::preemption) dials the
-//! emergency calls.
+//! phones regardless of its settings and never goes to voicemail. Emergency calls themselves are dialled in
+//! [`preemption`](crate::emergency::preemption).
 
 use strowger_model::call::Emergency;
 use strowger_model::call::stage::Stage;

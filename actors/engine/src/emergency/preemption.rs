@@ -2,18 +2,18 @@
 //!
 //! Emergency calls bypass the normal limits. They try the trunks of the dialled route first, then all others. A failed
 //! attempt moves on to the next destination, and each new round starts after an exponential backoff. If every trunk is
-//! full, the newest ordinary call on one of them is preempted. The emergency call waits for that channel to be
-//! released, so that the far end does not reject it for lack of one, but at most [`limits::EMERGENCY_WAIT_MS`]. If a
-//! service address has run out of RTP ports, its newest ordinary call is preempted in the same way.
+//! full, the newest ordinary call on one of them is preempted. The emergency call then waits up to
+//! [`limits::EMERGENCY_WAIT_MS`] for that channel to be released, so that the far end does not reject it for lack of
+//! channels. If a service address has run out of RTP ports, its newest ordinary call is preempted in the same way.
 //!
-//! No emergency call is rejected here, but one stolen password must not be able to drop every call on the site. So only
-//! an extension's first few live emergency calls may preempt, and preemptions are rate-limited. Further calls use free
-//! channels only, and on a trunk that carries nothing but emergency calls, the unanswered ones among them can be
-//! preempted. A fixed device is identified by a source address that can be spoofed, so all of a tenant's devices share
-//! one budget, as do all callers on one trunk.
+//! No emergency call is rejected here, but an attacker with one stolen password must not be able to drop every call on
+//! the site. So only an extension's first few live emergency calls may preempt, and preemptions are rate-limited. Its
+//! further emergency calls use free channels only; until they are answered, they can themselves be preempted if the
+//! trunk carries no ordinary call. A fixed device is identified by a source address that can be spoofed, so all of a
+//! tenant's fixed devices share one preemption budget, as do all callers on one trunk.
 //!
-//! Nor may a stolen password tie up all of the service's call takers: beyond [`limits::EMERGENCY_CALLS_OUT`], an
-//! extension's calls are dialled one at a time.
+//! An attacker must not be able to tie up all of the emergency service's call takers either: beyond
+//! [`limits::EMERGENCY_CALLS_OUT`], an extension's calls are dialled one at a time.
 //!
 //! Undialled emergency calls are reconciled after every command, so the next step is decided in one place, whatever
 //! happened to their legs.
@@ -141,7 +141,8 @@ impl Engine {
             let extension = call.from.extension.as_ref();
             let rank = |candidate: &Candidate| site.emergency_rank(&candidate.trunk, extension, &call.to, number);
             candidates.sort_by_cached_key(rank);
-            // Preempting on a full carrier is better than a free channel to another site.
+            // Prefer a carrier trunk, even one that needs a preemption, to a free channel on a tie trunk to another
+            // site.
             if candidates.iter().any(|candidate| rank(candidate) != TrunkRank::Tie && !is_down(candidate)) {
                 candidates.retain(|candidate| rank(candidate) != TrunkRank::Tie);
             }

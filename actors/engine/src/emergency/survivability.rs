@@ -35,7 +35,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// Returns pinned addresses to their nodes. They may have moved before the node could report them.
+    /// Moves pinned addresses back to the nodes that pinned them. An address may have been moved away before its node
+    /// could report the pin.
     pub(crate) fn return_pinned_addresses(&mut self) {
         let nodes = self.state.nodes.values().filter(|node| node.is_serving());
         let pins = nodes.flat_map(|node| node.host.pinned.iter().map(|address| (*address, node.id)));

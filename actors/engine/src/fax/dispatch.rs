@@ -37,7 +37,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Runs after each command.
+    /// Processes ended fax calls and dials the faxes that are due. Runs after each command.
     pub(crate) fn dispatch_faxes(&mut self, rows: &mut dyn Rows) {
         if !std::mem::take(&mut self.state.batch.fax_due) && self.state.batch.fax_ends.is_empty() {
             return;
@@ -193,7 +193,7 @@ impl Engine {
         let target = dial_target(message);
         let site = self.site(&row.tenant).filter(|site| !site.extensions.contains_key(&Extension::from(target.to)))?;
         let until = self.dial_hold(site, target)?.until;
-        // Rounded up, so that repeated checks share their deadlines.
+        // Round up, so that repeated checks coalesce into one deadline.
         Some(TimeMs(until.0.next_multiple_of(500)))
     }
 

@@ -15,8 +15,8 @@ impl Engine {
             let new = hosts.get(name);
             let is_obsolete = match removal {
                 RemovalMode::Purge => new.is_none(),
-                // The current secret must not be sent to a different host. A restored version's secret comes with the
-                // command.
+                // Delete the secret if the host has changed, so that it is not sent to a different host. A restored
+                // site version supplies its own secret in the command.
                 RemovalMode::Retain => new.is_some_and(|new| new != old),
             };
             if is_obsolete {

@@ -53,7 +53,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Emits each transition once, however often it is reported.
+    /// Raises and clears cluster-wide alarms. Each transition emits one event, however often it is reported.
     pub(crate) fn change_alarms(
         &mut self,
         node: NodeId,

@@ -24,7 +24,8 @@ impl Engine {
         }
     }
 
-    /// A rejected command had no effect, and an unfinished one is meant to be repeated, so neither is journalled.
+    /// Journals a step and its reply. Rejected commands had no effect and unfinished ones are meant to be repeated, so
+    /// neither is journalled.
     pub(crate) fn journal_keyed_step(&mut self, rows: &mut dyn Rows, author: Author, step: KeyedStep, reply: &Reply) {
         if matches!(reply, Reply::Refused(_) | Reply::More) {
             return;
@@ -37,7 +38,8 @@ impl Engine {
         }
     }
 
-    /// Stores the first response that accounts for all steps, and fences any further step.
+    /// Stores a request's response and blocks any further step. Only the first response that covers all journalled
+    /// steps is accepted.
     pub(crate) fn complete_keyed_request(&mut self, rows: &mut dyn Rows, completion: KeyedResponse) -> Reply {
         let mut row = self.claim_idempotency_key(rows, completion.author, completion.request);
         if row.request != completion.request || row.status.is_some() || row.steps.len() as u64 > completion.steps {

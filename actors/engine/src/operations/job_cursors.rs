@@ -23,7 +23,8 @@ impl Engine {
         }
         let before = self.state.progress.get(&row.key());
         let advances = before.is_none_or(|before| (before.done, before.part) < (row.done, row.part));
-        // The cursor also passes dead letters, which are written later or never. Only level 3 has job rows.
+        // The cursor also advances past dead-lettered reports, which are written later or never, so check the job row
+        // before emitting the event. Job rows exist only from feature level 3.
         if let ClusterJob::Report(name) = &row.job
             && QueueId::new(JobKind::Report, name.as_str())
                 .row(rows, &format!("{:013}", row.done))

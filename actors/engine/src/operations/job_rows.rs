@@ -32,7 +32,7 @@ impl Engine {
     pub(crate) fn job_row(&mut self, rows: &dyn Rows, queue: &QueueId, mut status: JobStatus) -> JobRow {
         status.error = truncate_for_audit(status.error);
         let (now, is_closed) = (self.state.meta.now, !status.state.is_open());
-        // A row without content gets a retention period of its own.
+        // An expired or discarded job gets a fresh row without its payload, which starts a new retention period.
         let has_content = status.error != EXPIRED && status.state != JobState::Discarded;
         if let Some(row) = queue.row(rows, &status.job.item).filter(|_| has_content) {
             return JobRow { status, updated_at: now, is_detached: row.is_detached || is_closed, ..row };

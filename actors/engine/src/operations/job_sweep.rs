@@ -1,4 +1,4 @@
-//! Job handling in the retention sweep: undelivered work never expires without leaving a row.
+//! Job handling in the retention sweep. Undelivered work never expires silently: it always leaves a job row behind.
 
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::crm::{WriteBack, keys};
@@ -19,7 +19,8 @@ use super::jobs::queues_on_disk;
 use crate::Engine;
 
 impl Engine {
-    /// Queues a job that is no longer in its source, so that `row` is its only record.
+    /// Queues a job that its source, such as the event log or an outbox, no longer holds, so that `row` is its only
+    /// record.
     pub(crate) fn enqueue_detached_job(&mut self, rows: &mut dyn Rows, queue: &QueueId, mut row: JobRow) {
         row.is_detached = true;
         self.store_job(rows, &row);
@@ -73,7 +74,7 @@ impl Engine {
         self.review_orphaned_jobs(rows);
     }
 
-    /// Keeps a copy queued for each webhook that has not received the event.
+    /// Queues a copy of an expiring event for each webhook that has not received it yet.
     fn preserve_event(&mut self, rows: &mut dyn Rows, site: &Site, key: &[u8]) -> Option<()> {
         let position = event_position(key)?;
         for (name, spec) in &site.webhooks {
@@ -112,12 +113,13 @@ impl Engine {
         self.review_orphaned_jobs(rows);
     }
 
-    /// Drains as many events as the retention sweep deletes, to stay ahead of it. Returns true if more remain.
+    /// Converts a batch of a removed webhook's undelivered events into dead letters. The batch is as large as the
+    /// retention sweep's, so that it stays ahead of the sweep. Returns true if more remain.
     fn drain_removed_webhook(&mut self, rows: &mut dyn Rows, site: &Site, queue: &QueueId) -> bool {
         let Some(mut backlog) = self.job_queue(queue).removed_webhook.take() else {
             return false;
         };
-        // After a rollback, the restored cursor covers the rest.
+        // If a rollback has restored the webhook, its cursor delivers the remaining events.
         let cursor = self.state.progress.get(&(site.tenant.clone(), ClusterJob::Webhook(queue.target.as_str().into())));
         if queue.is_configured(site) && cursor.is_some_and(|cursor| cursor.done < backlog.until) {
             return false;
@@ -148,7 +150,8 @@ impl Engine {
         has_more
     }
 
-    /// Examines the next page of a queue's rows, whose keys are not in order of age. True if any had expired.
+    /// Deletes the expired rows in the next page of a queue. Every page has to be scanned, because the keys are not
+    /// ordered by age. Returns true if any row had expired.
     fn expire_job_rows(&mut self, rows: &mut dyn Rows, site: &Site, queue: &QueueId) -> bool {
         let after = self.job_queue(queue).swept_to.take();
         let page = rows.scan(Table::Job, &queue.prefix(), after.as_deref(), JOB_BATCH);
@@ -175,8 +178,9 @@ impl Engine {
         has_expired
     }
 
-    /// True for an open upload whose node cannot settle it. The recording row keeps the work pending for any holder.
-    /// A retried dead letter runs from its row alone, so it waits until its node returns or is removed.
+    /// Whether this is an unfinished upload whose node is down or has been removed. The job row can be deleted, because
+    /// the recording row keeps the upload pending for any node that holds a replica. A retried dead letter exists only
+    /// as its job row, so it is kept until its node returns or is removed.
     fn is_abandoned_upload(&self, row: &JobRow) -> bool {
         row.queue.kind == JobKind::Archive
             && row.status.state.is_open()

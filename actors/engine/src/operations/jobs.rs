@@ -41,7 +41,8 @@ impl Engine {
             } else if is_retry {
                 self.retry_job(rows, queue, &job)
             } else if queue.kind == JobKind::Archive && queue.target == DELETIONS_TARGET {
-                // The object would outlive its retention or erasure unnoticed.
+                // Archive deletions cannot be discarded: the object would silently outlive its retention period or
+                // erasure.
                 false
             } else if queue.row(&*rows, &job.item).is_some_and(|row| row.status.state == JobState::Running) {
                 false
@@ -57,7 +58,8 @@ impl Engine {
         Reply::Jobs { changed, index }
     }
 
-    /// Stores a status. A closed job leaves its source in the same commit, unless that is a cursor.
+    /// Stores a job's status. A closed job is removed from its source in the same commit, unless the source is tracked
+    /// by a cursor.
     pub(crate) fn set_job_status(&mut self, rows: &mut dyn Rows, queue: &QueueId, status: JobStatus) {
         let row = self.job_row(rows, queue, status);
         self.store_job(rows, &row);
@@ -127,7 +129,8 @@ impl Engine {
         true
     }
 
-    /// `None` if the message is being sent, is settled, or does not fit into the outbox.
+    /// Retries or discards an outbound message. Returns `None` if the message is being sent, is settled, or does not
+    /// fit into the outbox.
     fn resolve_message_job(&mut self, rows: &mut dyn Rows, job: &Job, is_retry: bool) -> Option<()> {
         let (id, now) = (MessageId::parse(&job.item)?, self.state.meta.now);
         let mut row = self.load_conversation(rows, id.conversation)?;
@@ -170,7 +173,9 @@ impl Engine {
         }
     }
 
-    /// After a restore, the old cluster may have run any open job. Those in a source are held with it.
+    /// Closes open jobs after a restore, since the old cluster may already have run them. Running jobs and jobs that
+    /// exist only as a row become unknown. The rows of the others are deleted, because those jobs are still in their
+    /// source, which the restore hold covers.
     pub(crate) fn close_restored_jobs(&mut self, rows: &mut dyn Rows) {
         for queue in self.state.job_queues.keys().cloned().collect::<Vec<_>>() {
             for row in queue.rows(&*rows, true).collect::<Vec<_>>() {

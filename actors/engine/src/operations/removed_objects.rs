@@ -1,7 +1,8 @@
-//! Site changes destroy no user data: rows of removed objects are retained, and a rollback restores them.
-//!
-//! CDRs, recordings, customers, cases, campaign lists and statistics need nothing here, because no site change touches
+//! Retains the rows of objects that a site change removes, so that no user data is lost and a rollback can restore
 //! them.
+//!
+//! CDRs, recordings, customers, cases, campaign lists and statistics need no handling here, because site changes never
+//! touch them.
 
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantId};
@@ -39,7 +40,7 @@ impl Engine {
             candidates.extend(phones.map(|row| RemovedContent::Phone(row.clone(), None)));
         }
         for mut content in candidates.into_iter().filter(|content| !content.has_owner_in(site)) {
-            // A phone that keeps a line keeps its password.
+            // Retain the password only if the phone loses all its lines; otherwise it stays in use.
             if let RemovedContent::Phone(row, secret) = &mut content
                 && !row.spec.extensions.iter().any(|line| site.extensions.contains_key(line))
             {
@@ -63,7 +64,7 @@ impl Engine {
         if handover.kind == NameKind::Agent
             && let Some(agent) = self.state.agents.get_mut(&(tenant.clone(), handover.name.into()))
         {
-            // The agent list shows these counters to the new client.
+            // Reset the counters, which the agent list would otherwise show to the new client.
             (agent.calls, agent.talk_ms) = (0, 0);
         }
         let key = (tenant.clone(), Extension::from(handover.name));

@@ -18,7 +18,7 @@ use strowger_state::tables::{self, Age, AnyTable, RowRef};
 
 use crate::Engine;
 
-/// The order in which sealed levels hash the deletions. Other tables follow.
+/// The order in which these tables are swept, before all others. The state hash of sealed feature levels depends on it.
 const SEALED_ORDER: &[Table] = &[
     Table::Event,
     Table::Shift,
@@ -50,7 +50,7 @@ impl Engine {
             match declared.table() {
                 Table::Event if has_more => delay_ms = limits::EVENTS_PRUNE_BATCH_DELAY_MS,
                 Table::Task => has_backlog |= self.find_expired_tasks(rows, &mut expired_rows),
-                // So few expire each day that one batch per sweep keeps up.
+                // So few shifts expire each day that one batch per sweep is enough.
                 Table::Shift => {}
                 _ => has_backlog |= has_more,
             }
@@ -85,7 +85,8 @@ impl Engine {
                     budget -= 1;
                 }
             }
-            // At sealed levels, only the recording table is scanned past a full batch.
+            // Stop once the batch is full. Only the recording table scans on, to check whether more rows have expired;
+            // sealed feature levels depend on this difference.
             if budget == 0 && table != Table::Recording {
                 return true;
             }

@@ -1,5 +1,5 @@
-//! Accounting for the abandon limit: a surplus (overdialled) call reserves part of the abandon budget from the commit
-//! that dials it until it reaches an agent or is counted with its CDR.
+//! Accounting for the abandon rate limit. A surplus (overdialled) call reserves part of the abandon budget when it is
+//! dialled. The reservation ends when the call reaches an agent, or when it ends and is counted with its CDR.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, Disposition, LegRole};
@@ -63,7 +63,7 @@ impl Engine {
             PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
             PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
-        // An answered surplus call was sampled at its answer.
+        // An answered surplus call is skipped here, because its ring time was already sampled when it was answered.
         if matches!(
             status,
             PredictiveCallStatus::Reserved | PredictiveCallStatus::Ringing | PredictiveCallStatus::Machine

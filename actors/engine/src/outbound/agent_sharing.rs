@@ -1,7 +1,7 @@
 //! Shares agents between campaigns by smooth weighted round-robin.
 //!
 //! Each call is credited, by weight, to the campaigns that competed for it, and debited to the one that got it. A
-//! campaign that is paused, closed, empty or blocked does not compete, so it has nothing to catch up on afterwards.
+//! campaign that is paused, closed, empty or blocked does not compete, so it accumulates no credit in the meantime.
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -61,8 +61,8 @@ impl Engine {
         Turn(contenders.into())
     }
 
-    /// Debits the front campaign for the call. A priority lead competes only with other priority leads, so it incurs no
-    /// debt to the rest.
+    /// Debits the front campaign for the call. A campaign with a priority lead competes only with others that have one,
+    /// so the remaining campaigns receive no credit.
     pub(crate) fn charge_turn(&mut self, turn: &Turn) {
         let Some(winner) = turn.0.front() else {
             return;

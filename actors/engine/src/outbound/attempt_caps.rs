@@ -1,4 +1,5 @@
-//! The daily and weekly caps on attempts per person, across campaigns. A person is a task's numbers and its customer.
+//! The daily and weekly caps on attempts per person, across campaigns. A person is identified by a task's numbers and
+//! its customer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ pub(super) const DAILY_CAP_NOTE: &str = "the customer has had enough calls for t
 pub(crate) struct PersonHistory {
     attempts: BTreeSet<LoggedAttempt>,
     is_being_dialled: bool,
-    /// A call was abandoned: for this task, or recently for another.
+    /// Whether a call to the person was abandoned, either for this task or recently for another task.
     pub(crate) was_abandoned: bool,
 }
 
@@ -49,7 +50,8 @@ impl PersonHistory {
 }
 
 impl Engine {
-    /// Joins the attempt log with the person's tasks, which also have the attempts from before feature level 3.
+    /// Builds a person's contact history from the attempt log and their tasks. The tasks are needed for attempts made
+    /// before feature level 3.
     pub(crate) fn person_history(&self, rows: &dyn Rows, task: &Task) -> PersonHistory {
         let (now, mut customer) = (self.state.meta.now, task.customer.as_ref());
         let tasks: BTreeMap<TaskId, Task> = task
@@ -93,7 +95,7 @@ impl Engine {
 
     /// Erases a person's rows. Attempts of tasks that survive the erasure, such as another client's, still count.
     pub(crate) fn erase_attempt_log(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
-        // The third week may be waiting for the retention sweep.
+        // Cover three weeks, because the retention sweep may not have deleted the oldest one yet.
         for weeks in 0..3 {
             let at = self.state.meta.now.before(weeks * ATTEMPT_WINDOW_MS);
             let keys = person_keys(tenant, at, person.numbers.iter().copied(), person.ids());

@@ -8,7 +8,8 @@ use strowger_model::site::CampaignSpec;
 use crate::Engine;
 
 impl Engine {
-    /// Filters out the campaigns from which the agent is blended out, and rejects the request if none remains.
+    /// Filters out the campaigns that call blending has suspended for this agent, and rejects the request if none
+    /// remains.
     pub(crate) fn drop_blended(
         &self,
         agent: &TenantKey<AgentId>,

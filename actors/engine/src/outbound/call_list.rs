@@ -169,7 +169,7 @@ impl Engine {
         task.is_last = false;
         // Repeating the same due time is not a reschedule.
         let due = request.due.filter(|due| !is_same_case || *due != open.due);
-        // The call in progress owns the task's state, so the time is stored for its end to apply.
+        // A call in progress controls the task's state, so store the time and apply it when that call ends.
         if open.call().is_some() {
             task.agreed_callback = due.or(task.agreed_callback);
         } else if due.is_some() || !is_same_case {
@@ -365,7 +365,8 @@ impl Engine {
 
     /// Writes a task and its index rows, and updates the counters.
     pub(crate) fn write_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, mut task: Task) {
-        // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
+        // Retention counts from a task's end, so keep `changed_at` when a closed task is only moved by a customer merge
+        // or a list deletion.
         let is_reassigned = |before: &Task| {
             !before.state.is_open()
                 && (before.customer != task.customer
@@ -382,9 +383,9 @@ impl Engine {
         }
         self.assign_partition(before, &mut task);
         self.store_task(rows, before, &task);
-        // Must follow `store_task`, because a lane finds its next head in the index.
+        // Must follow `store_task`, because a lead partition finds its next head through the index.
         self.recount_lead(rows, before, Some(&task));
-        // Formulas do not depend on the due time.
+        // Segmentation formulas do not depend on the due time, so rescheduling alone needs no re-segmentation.
         let is_unchanged = |before: &Task| {
             let has_same_state = before.customer == task.customer && before.state == task.state;
             has_same_state && before.outcome() == task.outcome()
@@ -440,7 +441,7 @@ impl Engine {
 
     /// Removes a task. Its campaign's statistics keep counting it as done.
     pub(crate) fn remove_task(&mut self, rows: &mut dyn Rows, mut task: Task) {
-        // Closing it first moves it out of the open counters and off its lane.
+        // Close the task first, to take it out of the open counters and its lead partition.
         if task.state.is_open() {
             let before = task.clone();
             task.state = TaskState::Done;

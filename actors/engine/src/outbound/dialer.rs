@@ -115,9 +115,9 @@ impl Engine {
         }
     }
 
-    /// Finds an agent's next task: first the agent's promised callbacks, then the campaigns in [turn](super::sharing).
-    /// Tasks that cannot be dialled now are deferred or closed. One campaign reaching a limit does not block the
-    /// others.
+    /// Finds an agent's next task: first the agent's promised callbacks, then the campaigns in [weighted round-robin
+    /// order](super::agent_sharing). Tasks that cannot be dialled now are deferred or closed. One campaign reaching a
+    /// limit does not block the others.
     fn find_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -142,7 +142,7 @@ impl Engine {
         }
         self.drop_blended(&assignee.key, &mut campaigns)?;
         campaigns.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
-        // Sealed levels try the campaigns in site order, with one scan budget for all.
+        // Below feature level 3, campaigns are tried in site order and share one scan budget.
         let uses_rotation = self.has_level(3);
         let lists = campaigns.iter().filter(|_| !uses_rotation).map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::reserved_for(tenant, agent)).chain(lists);
@@ -160,7 +160,7 @@ impl Engine {
                     break;
                 }
                 let task = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id));
-                // A promised task may belong to a campaign that is closed now.
+                // A promised callback may belong to a campaign that is currently inactive.
                 let task = task.and_then(|task| {
                     let spec = campaigns.iter().find(|(name, _)| **name == task.campaign)?;
                     Some((task, spec.1))
@@ -172,7 +172,8 @@ impl Engine {
                     Ok(None) => {}
                     Err(rejection) => {
                         last_rejection = Some(rejection);
-                        // The promised list spans several campaigns; every other list belongs to one.
+                        // The agent's callback list spans several campaigns, so keep scanning it. Any other list
+                        // belongs to the campaign that was just rejected.
                         if !is_agent_callback {
                             break;
                         }
@@ -213,7 +214,7 @@ impl Engine {
         (task.agreed_callback, task.is_last) = (None, false);
         task.note.clear();
         if before.dial_result() == Some(DialResult::InvalidNumber) && before.has_valid_number() {
-            // The same response for another number is new evidence about the trunk.
+            // Forget the known status: if the next number gets the same response, that may indicate a trunk fault.
             task.refunds.known_status = None;
         }
         self.log_attempt(rows, &task, id.0);
@@ -272,9 +273,11 @@ impl Engine {
         self.write_task(rows, Some(&before), task);
     }
 
-    /// Starts a campaign's ring time on a call with a reserved agent. Other campaign calls have it in their stage.
+    /// Starts the campaign's ring timeout on a call with a reserved agent. Other campaign calls keep that timeout in
+    /// their stage.
     ///
-    /// Runs with each trunk leg, so neither a wait for `cps_out` nor a trunk failover shortens the callee's ringing.
+    /// It is restarted for each trunk leg, so that neither waiting for `cps_out` nor a trunk failover shortens the time
+    /// for which the callee rings.
     pub(crate) fn start_campaign_ring_timeout(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.is_dialling_task())?;
         let ring_ms = self.site(&call.tenant)?.campaign(&call.task.as_ref()?.campaign)?.dialer.ring_ms;

@@ -73,8 +73,8 @@ impl Engine {
             return Err(no_task_due());
         }
         let mut cursor = DialCursor::default();
-        // Bounded, because calls wait for `apply`. Tasks that were deferred or closed stay so, and the next request
-        // gets further.
+        // The scan is bounded because `apply` blocks call handling. Deferrals and closures are stored, so the next
+        // request gets further down the list.
         for _ in 0..limits::TASKS_SCANNED {
             let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
             if let Some(task) = read_task(rows, tenant, next.ok_or_else(no_task_due)?)
@@ -142,7 +142,7 @@ impl Engine {
                     }
                     return Err(Rejection::DialHeld(hold));
                 }
-                // It stays due, behind the tasks that another route may serve.
+                // Keep the task due, but move it behind the tasks that another route may be able to dial.
                 if task.agent.is_none() {
                     task.due = self.state.meta.now;
                 }

@@ -189,7 +189,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Renews the suppression of a finished lead that a file still lists. The retention of its calls is unaffected.
+    /// Renews the suppression entry of a finished lead that still appears in an imported file. This does not extend the
+    /// retention of its calls.
     fn renew_suppression(&mut self, rows: &mut dyn Rows, task: &mut Task) {
         let since = task.lead.renewed_at.map_or(task.changed_at, |at| at.max(task.changed_at));
         if task.is_finished() && self.retention_age(None, since) > limits::LEAD_RENEWAL_MS {
@@ -199,7 +200,8 @@ impl Engine {
         }
     }
 
-    /// `matches` holds the person's tasks, newest first.
+    /// Imports a row as an open lead, unless the person already has an open, finished or do-not-call one. `matches`
+    /// holds the person's tasks, newest first.
     fn add_open_lead(
         &mut self,
         rows: &mut dyn Rows,
@@ -240,8 +242,8 @@ impl Engine {
         RowResult::Added(self.insert_task(rows, task))
     }
 
-    /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
-    /// True if an existing row has changed.
+    /// Adds an existing lead to the imported row's list, or updates its entry in that list. Its numbers are corrected
+    /// only if the row has the same external ID. Returns true if an existing entry changed.
     fn update_lead(&mut self, rows: &mut dyn Rows, before: &Task, row: &Task, matches: &[Task]) -> bool {
         if !self.is_current_generation(&before.tenant, &before.campaign, before.id.0) {
             return false;
@@ -283,7 +285,7 @@ impl Engine {
         is_updated
     }
 
-    /// Copies a closing row's status into the status column of each of the lead's lists.
+    /// Copies the status of an imported row that closes the lead into the status column of each of the lead's lists.
     fn copy_status(&self, task: &mut Task, row: &Lead) {
         if row.status.is_empty() {
             return;
@@ -360,7 +362,8 @@ impl Engine {
     }
 }
 
-/// An alternate number that several leads share is dialled for the first only.
+/// Drops the alternate numbers that another lead already has, so that a shared number is dialled only for the first
+/// lead.
 fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
     let others = others.iter().filter(|other| other.data.has_same_purpose(&task.data));
     let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
@@ -390,7 +393,8 @@ fn correct_numbers(task: &mut Task, row: &Task, matches: &[Task]) {
     }
 }
 
-/// `recycle` does not override a status, which may be from another row of the same file.
+/// Whether an import leaves a finished lead closed. `recycle` does not reopen a lead closed by its status in a lead
+/// file, because that status may come from another row of the same file.
 fn stays_closed(task: &Task, recycle: bool) -> bool {
     task.is_finished() && (!recycle || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
 }
@@ -403,7 +407,8 @@ fn identify_lead<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static
     candidates.all(|task| first.has_same_id(task)).then_some(first).ok_or(SHARED_ID)
 }
 
-/// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
+/// Adds an open lead to the imported row's list as well, omitting numbers that belong to other leads. If the lead is at
+/// its limit of lists, it is removed from the oldest.
 fn add_membership(task: &mut Task, row: &Task, matches: &[Task]) {
     let is_member = task.lead.list == row.lead.list
         || task.lead.memberships.iter().any(|membership| Some(membership.list) == row.lead.list);
@@ -446,7 +451,7 @@ fn merge_emails(lead: &mut Lead, row: &Lead) {
     }
 }
 
-/// Values that the newer row lacks are kept.
+/// Merges an imported row's details into a lead, keeping any values that the row lacks.
 fn merge_details(lead: &mut Lead, row: &Lead) {
     for (heading, value) in &row.columns {
         set_column(&mut lead.columns, heading, value);

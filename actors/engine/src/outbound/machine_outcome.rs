@@ -1,5 +1,5 @@
-//! An agent's mark that an answering machine took a campaign call. It is a built-in outcome, so it can be set in
-//! wrap-up and corrected like any other, and the counters are adjusted in both directions.
+//! The built-in outcome with which an agent marks a campaign call as answered by a machine. It can be set in wrap-up
+//! and corrected like any other outcome, so the counters are adjusted in both directions.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::outbound::compliance::{ComplianceRow, compliance_key};

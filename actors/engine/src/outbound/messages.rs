@@ -97,8 +97,8 @@ impl Engine {
         Some(())
     }
 
-    /// Checks a queued message again: a provider outage may have delayed it past an opt-out or a change of its
-    /// appointment, or into the night.
+    /// Rechecks a queued message before it is sent. During a provider outage, the recipient may have opted out, the
+    /// appointment may have changed, or the calling hours may have ended.
     pub(crate) fn withhold_reason(
         &self,
         rows: &dyn Rows,
@@ -181,7 +181,8 @@ impl Engine {
         queued.filter(|queued| queued.id == message.id)?.status = MessageStatus::Failed;
         if task.state == TaskState::Sending {
             (task.state, task.note) = (TaskState::Done, "the message was deleted".to_owned());
-            // The cause may be an erasure that has already searched the events.
+            // Omit the customer from the event: the deletion may be part of an erasure that has already scanned the
+            // events.
             let anonymous = Task { customer: None, ..task.clone() };
             self.task_event("task.done", &anonymous, None);
         }

@@ -1,4 +1,5 @@
-//! Predictive dialling: admission in `apply` of the pacing plan that a queue's actor computes.
+//! Predictive dialling: a queue's actor computes a pacing plan, and this module validates and executes it in the state
+//! machine.
 //!
 //! Agents not covered by a surplus call get a progressive call. This builds up the campaign's abandon budget, and shows
 //! the dialer which agents answer in time.
@@ -41,7 +42,7 @@ impl Engine {
             };
             started += usize::from(result.is_ok());
             if result.is_ok() && !is_planned {
-                // The plan counted on this agent.
+                // The plan assumed that this agent was free for surplus calls, so dial none.
                 surplus = 0;
             }
             if started == limits::CALLS_PER_PACING_PLAN {

@@ -11,7 +11,8 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 
 impl Engine {
-    /// Removes an attempt that the callee cannot have noticed from the task, the caps and the daily count.
+    /// Removes an attempt from the task, the attempt caps and the daily count. Used when the callee cannot have noticed
+    /// the call.
     pub(crate) fn remove_attempt(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId) -> Option<()> {
         let index = task.attempts.iter().position(|attempt| attempt.call == call)?;
         let started_at = task.attempts.remove(index).at;
@@ -49,7 +50,7 @@ impl Engine {
         self.task_event("task.again", task, Some(call));
     }
 
-    /// Refunds the attempts of the streaks that have opened a breaker.
+    /// Refunds the attempts in each run of consecutive failures that has opened a circuit breaker.
     pub(crate) fn refund_streaks(&mut self, rows: &mut dyn Rows) {
         for (breaker, task, call) in std::mem::take(&mut self.state.batch.tasks.refunds) {
             self.refund_charged(rows, &breaker, task, call);
@@ -62,7 +63,8 @@ impl Engine {
         }
     }
 
-    /// Withdraws an `invalid_number` that was part of an outage, even if the task has moved on to another number.
+    /// Withdraws an `invalid_number` result that was caused by an outage, even if the task has moved on to another
+    /// number.
     fn revalidate_number(&mut self, rows: &mut dyn Rows, before: &Task, call: CallId) -> Option<()> {
         let invalid = Some(DialResult::InvalidNumber);
         let mut task = before.clone();
@@ -102,7 +104,7 @@ impl Engine {
             known_status: open.run_status,
         };
         let refund_for = |dispute: Dispute| {
-            // After a failover, the call may have got a callee result from another trunk.
+            // After a trunk failover, the call's result may have come from the callee via another trunk.
             if dispute.call != call || dispute.is_callee_result != refunds.known_status.is_some() {
                 None
             } else if dispute.has_rung {

@@ -1,7 +1,7 @@
 //! Records survey answers and conversions on their tasks.
 //!
-//! Invariant: a response is checked against the quotas and counted in one commit, so concurrent calls cannot
-//! overfill a cell.
+//! Invariant: a response is checked against the quotas and counted in one commit, so concurrent calls cannot exceed a
+//! quota.
 
 use std::collections::BTreeSet;
 
@@ -120,7 +120,8 @@ impl Engine {
     }
 }
 
-/// Short numbers and values listed in the site are choices. Anything else may be personal data.
+/// The `question=value` key under which an answer is counted. The value is included only if it is a short number or is
+/// listed in the site, since anything else may be personal data.
 fn answer_cell(site: &Site, content: &ContentSpec, question: &str, value: &str) -> String {
     let cell = format!("{question}={value}");
     let mut steps = site.flows.values().flat_map(|flow| &flow.steps);

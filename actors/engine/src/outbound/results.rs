@@ -76,7 +76,8 @@ impl Engine {
         }
         task.is_reached |= self.has_reached_callee(&task, cdr);
         self.collect_answers(&mut task, &cdr.data);
-        // An agent, a survey answer or an outcome settles the task in spite of the failure.
+        // Despite the failure, no refund is due if the call reached an agent, or produced a survey answer or an
+        // outcome.
         let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
         if let Some(refund) = refund.filter(|_| is_unsettled && confirmed_invalid.is_none()) {
             self.refund_task(rows, &mut task, cdr.call, &refund);
@@ -103,7 +104,7 @@ impl Engine {
         let trunk = cdr.outbound_trunk().map(|name| (cdr.tenant.clone(), name.clone()));
         let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
         Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
-            // While every call gets the same response, it says nothing about this number.
+            // During an outage every call gets the same response, so it is no evidence that this number is invalid.
             DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => DialResult::Failed,
             DialResult::Answered if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) => {
                 DialResult::Failed
@@ -173,7 +174,8 @@ impl Engine {
         if let Some(key) = self.auto_dialled_agent(id) {
             self.count_missed(&key, limits::MISSED_DIALLER_CALLS_MAX);
             if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
-                // A callee cannot wait for this agent, who gets only progressive calls until the next prompt answer.
+                // Surplus calls cannot wait for a slow agent, so this agent gets only progressive calls until they next
+                // answer promptly.
                 agent.answers_promptly = false;
             }
         }

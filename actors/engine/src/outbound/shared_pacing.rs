@@ -1,8 +1,8 @@
-//! Distributes a predictive plan over all campaigns that [share](super::sharing) its agents, so that the order and
-//! speed of their pacers do not decide which one dials.
+//! Distributes a predictive plan over all campaigns that [share](super::agent_sharing) its agents, so that which
+//! campaign dials does not depend on which pacer runs first or most often.
 //!
-//! The plan becomes a budget of expected answers. A surplus call costs its campaign's answer rate, and needs that
-//! campaign's own abandon budget. A call with a reserved agent costs a whole answer.
+//! The plan is converted into a budget of expected answers. A surplus call costs its campaign's answer rate, and also
+//! needs that campaign's own abandon budget. A call with a reserved agent costs one whole answer.
 
 use strowger_model::command::{Rejection, Reply, TaskReply};
 use strowger_model::ids::{AgentId, CampaignName, TenantKey};
@@ -48,7 +48,7 @@ impl Engine {
             .collect();
         let planner_cost = self.surplus_cost(planner);
         let mut budget = planner_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
-        // Each call stands for one agent, so campaigns compete only for the part of the pool that they share.
+        // Each call is dialled on behalf of one agent, so campaigns compete only for the agents that they share.
         // Seeded by the log index, so that every node draws the same agent.
         let draw = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
         let agents = pool.iter().cycle().skip(draw % pool.len().max(1));
@@ -65,7 +65,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Gives a reserved agent a call of `campaign`, or of the one whose turn it is. Either way the plan is spent.
+    /// Starts a call for a reserved agent, from `campaign` or else from the campaign that is next in the rotation. In
+    /// both cases the planning campaign's plan becomes stale.
     pub(crate) fn dial_for_plan(
         &mut self,
         rows: &mut dyn Rows,
@@ -82,7 +83,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Starts one call, and returns its cost. `None` if it is held for a campaign that waits for a free agent.
+    /// Starts one call for the next campaign in the rotation, and returns its cost. Returns `None` if that campaign has
+    /// to wait for a free agent.
     fn dial_in_turn(
         &mut self,
         rows: &mut dyn Rows,

@@ -140,8 +140,8 @@ impl Engine {
         keys.iter().for_each(|key| self.end_subscription(key));
     }
 
-    /// Wakes the watchers of every extension whose state this entry may have changed. Calls that ended in it have
-    /// already done so (`free_leg_extension`).
+    /// Wakes the watchers of every extension whose state this log entry may have changed. Calls that ended in the entry
+    /// have already woken theirs, in `free_leg_extension`.
     pub(crate) fn wake_all_watchers(&mut self) {
         if self.state.watchers.is_empty() {
             return;

@@ -1,6 +1,6 @@
-//! Changes and checks the caller blocklist.
+//! The caller blocklist.
 //!
-//! Invariant: it rejects no extension, no emergency call and no possible emergency callback.
+//! Invariant: it never blocks an extension, an emergency call or a possible emergency callback.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::{CallId, TenantId};

@@ -156,7 +156,7 @@ impl Engine {
 /// Rejects a recording of another tenant.
 fn check_recording(rows: &dyn Rows, tenant: &TenantId, recording: RecordingId) -> Result<(), Rejection> {
     let row = read_row::<RecordingRow>(rows, Table::Recording, &recording.0.to_be_bytes());
-    // Indistinguishable from a recording that does not exist.
+    // Another tenant's recording gets the same error as one that does not exist.
     if row.is_none_or(|row| row.tenant != *tenant) {
         return Err(Rejection::NotFound(format!("recording {recording}")));
     }

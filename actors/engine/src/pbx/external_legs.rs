@@ -66,11 +66,11 @@ impl Engine {
         Some(self.state.calls.get(&id)?.legs.last()?.id)
     }
 
-    /// Whether the number is already in this call, or this call is another of our calls that the number diverted back
-    /// to us.
+    /// Whether dialling the number would cause a loop: either it is already a party to this call, or this call is one
+    /// of our own outbound calls that the number diverted back to us.
     ///
-    /// Carriers drop the headers that would prove a loop, so it is detected by caller ID. If they replace that too, the
-    /// second and third calls share one, and the loop ends there.
+    /// Carriers strip the headers that would reveal a loop, so it is detected by caller ID. If a carrier replaces the
+    /// caller ID too, the second and third calls of the loop have the same one, so the loop is detected at the third.
     fn would_loop(&self, call: &CallRow, to: &str, via: Option<&ForwardInfo>) -> bool {
         let Some(site) = self.site(&call.tenant) else {
             return false;

@@ -1,6 +1,7 @@
-//! Follow Me: its settings, its feature code, and ringing its numbers. `no_answer` decides what follows.
+//! Follow Me: its settings, its feature code, and ringing its numbers. The `no_answer` module handles calls that remain
+//! unanswered.
 //!
-//! An extension in the list rings only its own phones, so lists cannot form a loop.
+//! An extension in a Follow Me list rings only its own phones, so lists cannot form a loop.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Caller, ForwardInfo, ForwardReason, LegRole};
@@ -82,7 +83,8 @@ impl Engine {
         window.contains(&self.state.meta.now).then(|| self.ring_delayed_follow_me(id))?
     }
 
-    /// Ends the delay. `None` if there is none, or no number can be dialled.
+    /// Ends the Follow Me delay and rings its numbers. Returns `None` if no delay is pending or no number can be
+    /// dialled.
     pub(crate) fn ring_delayed_follow_me(&mut self, id: CallId) -> Option<()> {
         let ring = self.state.calls.get_mut(&id)?.ringing_mut()?.follow_me.as_mut()?;
         ring.dial_at.take()?;

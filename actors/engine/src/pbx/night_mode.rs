@@ -34,7 +34,7 @@ impl Engine {
         self.state.batch.audits.push((audit_id, audit));
         let (result, mut phrases) = if let Some(change) = change {
             self.store_hours_override(&key, change);
-            // The tick suspends or resumes callbacks.
+            // Schedule an immediate hours check, which suspends or resumes callbacks.
             self.state.set_deadline(now, Deadline::Hours(key.0.clone(), hours.clone()));
             (ConfirmationTone::Success, Vec::new())
         } else {
@@ -61,8 +61,8 @@ impl Engine {
     }
 }
 
-/// The override that inverts the current state; `None` if the schedule already does. Forcing open is never sticky, so
-/// that an early arrival does not leave the office open all night.
+/// The override that toggles between open and closed; `None` if clearing the current override has that effect. Forcing
+/// the office open is never sticky, so that an employee who arrives early does not leave it open all night.
 fn toggled_override(row: &HoursRow, is_sticky: bool, now: TimeMs) -> Option<Override> {
     let (open, max_until) = (!row.is_open(now), now.plus(limits::OVERRIDE_MAX_MS));
     if is_sticky && !open {

@@ -170,8 +170,8 @@ impl Engine {
     /// Handles the failure of all callee legs. A transferred party is recalled; any other caller gets the best response
     /// (RFC 3261 §16.7 step 6).
     ///
-    /// Unlike step 5, a 6xx does not cancel the other branches: common phones send 603 when the user presses "decline",
-    /// and mean only that phone.
+    /// Contrary to step 5, a 6xx does not cancel the other branches, because common phones send 603 when the user
+    /// declines the call on that phone only.
     pub(crate) fn callee_legs_failed(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -211,8 +211,8 @@ impl Engine {
         let via_trunk = callees().any(is_trunk);
         let redirect_failed = callees().any(|leg| has_failed_redirect(call, leg));
         let ending = match best.status {
-            // A failure between us and a trunk is not about the number, so the caller may retry. Any other status is
-            // relayed unchanged.
+            // A failure between the PBX and a trunk is unrelated to the dialled number, so respond with 503 to let the
+            // caller retry. Any other status is relayed unchanged.
             401 | 407 | 408 | 481 | 500..=599 if via_trunk => {
                 (Disposition::Failed, Cause { status: 503, q850: best.q850 })
             }

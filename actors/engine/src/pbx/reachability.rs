@@ -31,8 +31,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// Marks an extension reachable because one of its phones has booted or is in use, even if its previous phone was
-    /// not.
+    /// Marks an extension as reachable because one of its phones has booted or is in use, even if an earlier phone at
+    /// that extension had failed.
     pub(crate) fn mark_phone_reachable(&mut self, station: &TenantKey<Extension>) {
         let phone = PhoneName::Extension(station.1.clone());
         self.set_phone_reachability((station.0.clone(), phone), None);
@@ -82,8 +82,8 @@ impl Engine {
         }
     }
 
-    /// An agent's phone failed an offer. A qualified phone is unreachable until it answers a probe; any other phone is
-    /// backed off.
+    /// Handles the failure of an offer to an agent's phone. A phone monitored by qualify probes is marked unreachable
+    /// until it answers one; any other phone gets a backoff period.
     pub(crate) fn phone_failed(&mut self, key: &TenantKey<AgentId>, cause: Cause) {
         // Running out of our own ports is not the phone's failure.
         let is_unreachable = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
@@ -93,8 +93,8 @@ impl Engine {
         }
     }
 
-    /// An agent's phone was lost mid-call. For a qualified phone, probes have already shown whether it is down or has
-    /// rebooted. Any other phone is backed off.
+    /// Handles the loss of an agent's phone mid-call. For a phone monitored by qualify probes, they have already shown
+    /// whether it is down or has rebooted. Any other phone gets a backoff period.
     pub(crate) fn phone_lost_in_call(&mut self, key: &TenantKey<AgentId>) {
         if self.qualified_phone(key).is_none() {
             self.back_off_phone(key);
@@ -105,7 +105,7 @@ impl Engine {
         self.agent_spec(key).is_some_and(|spec| spec.external.number.is_some())
     }
 
-    /// The agent's most preferred phone that is qualified.
+    /// The agent's most preferred phone among those monitored by qualify probes.
     fn qualified_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
         // An external number cannot be probed, and without a backoff it would be redialled immediately.
         if self.has_external_phone(key) {

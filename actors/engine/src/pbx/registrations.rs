@@ -79,13 +79,15 @@ impl Engine {
         });
     }
 
-    /// Whether the token exists and `extension` is its own or its agent's.
+    /// Whether the token exists and may register a softphone at `extension`, which must be the token's own extension or
+    /// its agent's.
     fn is_softphone_of(&self, token: TokenId, extension: &Extension) -> bool {
         let spec = self.state.tokens.get(&token).map(|row| &row.spec);
         spec.and_then(|spec| spec.softphone_extension(self.site(&spec.tenant)?)) == Some(extension)
     }
 
-    /// Softphones of the agent desktop stay registered, because they do not use this password.
+    /// Replaces an extension's SIP password and unregisters its phones. Agent desktop softphones stay registered,
+    /// because they do not use this password.
     pub(crate) fn reset_sip_password(
         &mut self,
         key: &TenantKey<Extension>,
@@ -141,7 +143,7 @@ impl Engine {
     }
 
     /// Whether all of an extension's contacts failed to respond to their last call and have been silent since, so they
-    /// may be switched off. They are still rung, but a call does not wait for them alone.
+    /// may be switched off. They are still rung, but a call does not wait if they are the only phones ringing.
     pub(crate) fn is_unresponsive(&self, key: &TenantKey<Extension>) -> bool {
         let now = self.state.meta.now;
         let row = self.state.registrations.get(key);
@@ -174,7 +176,7 @@ impl Engine {
         let before = row.bindings.len();
         row.bindings.retain(|binding| binding.expires_at > now);
         if row.bindings.len() == before {
-            // Refreshed meanwhile.
+            // The bindings have been refreshed since the deadline was set, so re-arm it.
             if let Some(due) = row.next_expiry() {
                 self.state.set_deadline(due, Deadline::Registration(key.0.clone(), key.1.clone()));
             }

@@ -27,8 +27,9 @@ pub(crate) enum TransferMode {
 }
 
 impl Engine {
-    /// A transferor who hangs up without having resumed the call after a failed transfer is recalled, however long
-    /// ago it failed. Must run before the ending leg's hold state is cleared.
+    /// Restarts the recall window if the transferor hangs up after a failed transfer without having resumed the held
+    /// call, so that they are recalled however long ago the transfer failed. Must run before the ending leg's hold
+    /// state is cleared.
     pub(crate) fn extend_recall_window(&mut self, id: CallId, leg: LegId, cause: Cause) {
         let now = self.state.meta.now;
         let is_left_on_hold = self.state.calls.get(&id).is_some_and(|call| {
@@ -62,7 +63,7 @@ impl Engine {
             (TransferProgress::Ringing, TransferProgress::Finished(cause) | TransferProgress::Recalling(cause)) => {
                 cause
             }
-            // Until it begins, a transfer counts as forbidden.
+            // A transfer that has not begun is in the state `Finished(FORBIDDEN)`, so this is an immediate result.
             (TransferProgress::Finished(Cause::FORBIDDEN), TransferProgress::Finished(cause)) => cause,
             _ => return,
         };

@@ -82,7 +82,7 @@ impl Engine {
                 let forwarded = ForwardInfo::new(&transferor, &to, ForwardReason::Transfer, None);
                 self.ring_trunk(id, None, Some(forwarded))
             }
-            // An agent cannot wait for an agent.
+            // An agent's leg cannot be transferred into a queue.
             Destination::Queue { .. } if is_agent => return Err(Cause::FORBIDDEN),
             Destination::Queue { .. } if self.exceeds_queued_call_limit(id) => {
                 return Err(Cause::QUEUED_CALL_LIMIT);
@@ -263,8 +263,8 @@ impl Engine {
         }
     }
 
-    /// Neither the target nor the transferor answered: the caller gets the mailbox of either, or an announcement.
-    /// False below feature level 3.
+    /// Handles a transfer that neither the target nor the recalled transferor answered. The caller gets the voicemail
+    /// of one of them, or else an announcement. Returns false below feature level 3.
     fn recall_failed(&mut self, id: CallId, cause: Cause) -> bool {
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
         let Some((call, transfer)) = call.and_then(|call| Some((call, call.transfers.last()?))) else {

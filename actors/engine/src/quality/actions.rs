@@ -118,7 +118,8 @@ fn add_reply(row: &mut ReviewRow, reply: ReviewReply) -> Result<(), String> {
     if !row.state.is_published() {
         return Err(format!("{} has no score to reply to", row.id));
     }
-    // Even a full thread can be settled: a dispute by a response, and that by an acknowledgement.
+    // The reply limit does not apply to replies that settle the review: a response to a dispute, or the acknowledgement
+    // of a score.
     let settles = matches!(
         (row.state, reply.state),
         (ReviewState::Disputed, ReviewState::Scored) | (ReviewState::Scored, ReviewState::Acknowledged)

@@ -18,7 +18,8 @@ use strowger_state::store::read_row;
 
 use crate::Engine;
 
-/// The named scorecard, or else the client's only one, or the only shared one.
+/// Selects the scorecard for a review: the named one, or else the client's or the shared scorecard, provided that there
+/// is exactly one.
 fn scorecard_for<'s>(
     site: &'s Site,
     name: Option<&String>,
@@ -97,7 +98,7 @@ impl Engine {
         Ok(id)
     }
 
-    /// The review that a request joins, or a new, unsaved one.
+    /// The existing review that matches a request, or else a new, unsaved one.
     fn review_for(
         &mut self,
         rows: &dyn Rows,
@@ -136,7 +137,7 @@ impl Engine {
         })
     }
 
-    /// Saves a review with another origin; false if it has that one already.
+    /// Adds an origin to a review and saves it. Returns false if the review already has that origin.
     fn add_review_origin(
         &mut self,
         rows: &mut dyn Rows,
@@ -167,7 +168,7 @@ impl Engine {
 
     pub(crate) fn review_event(&mut self, kind: &str, row: &ReviewRow) {
         let work = &row.work;
-        // A contact of two clients is hidden from both.
+        // A contact that involves two clients is hidden from both.
         let client = work.client.as_ref().filter(|_| !work.is_shared);
         let fields = [
             ("contact", Value::from(work.contact.to_string())),

@@ -1,8 +1,8 @@
 //! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls are recorded.
 //!
 //! Invariants: a call has one recording, even across a failover or transfer; a call is never recorded if its policy is
-//! "never", or if a party has opted out in this call or an earlier one that it came from; emergency calls are never
-//! recorded. A conference room has its own recording (`room`).
+//! "never", or if a party has opted out, either in this call or in the call that the party was moved from; emergency
+//! calls are never recorded. A conference room has its own recording (see `room`).
 
 use strowger_model::call::CallRow;
 use strowger_model::command::{RecordingChange, Rejection, Reply};
@@ -157,7 +157,8 @@ impl Engine {
     pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, digit: DtmfDigit) -> bool {
         let call = self.state.calls.get(&id);
         let opts_out = call.is_some_and(|call| self.is_recording_opt_out_digit(call, digit));
-        // The sealed levels rewrite the row for any digit, and the state hash covers writes.
+        // `get_mut` marks the row as changed for any digit. Sealed feature levels depend on this, because the state
+        // hash covers every write.
         self.state.calls.get_mut(&id).is_some() && opts_out && self.opt_out_of_recording(id)
     }
 

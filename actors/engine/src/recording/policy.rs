@@ -1,8 +1,8 @@
-//! The recording policy: one function of a call's parties, queue, numbers, ring group, route, room, campaign
-//! and client.
+//! The recording policy, which is a single function of a call's parties, queue, numbers, ring group, route, room,
+//! campaign and client.
 //!
-//! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
-//! of its own. Site changes, storage quota changes, sign-in and sign-out re-evaluate it too.
+//! It is evaluated whenever the call's row changes, so the code that starts or moves calls needs no recording logic.
+//! Site changes, storage quota changes, sign-in and sign-out also trigger a re-evaluation.
 
 use strowger_model::call::{CallRow, LegRole};
 use strowger_model::ids::{AgentId, CallId, TenantKey};

@@ -16,7 +16,8 @@ use strowger_model::recording::{AudioReplica, RecordingRow, SealedKey};
 use crate::Engine;
 
 impl Engine {
-    /// False if the disks of all live nodes are critically full. Callers then get an announcement before the beep.
+    /// Whether any live node has disk space for audio. If none has, callers hear an announcement instead of being
+    /// recorded.
     pub(crate) fn can_store_audio(&self) -> bool {
         let has_space = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
         !self.has_level(2) || self.state.nodes.values().any(has_space)
@@ -36,7 +37,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// The latest announced upload wins, until one is verified. Every other object gets a tombstone.
+    /// Records an archive upload of a recording. A newly announced upload replaces the previous one, until an upload
+    /// has been verified. Replaced and rejected objects get a tombstone, which marks them for deletion.
     pub(crate) fn archive_recording(&mut self, rows: &mut dyn Rows, id: RecordingId, object: ArchiveObject) -> Reply {
         let (key, name) = (id.0.to_be_bytes(), object.name.clone());
         let mut writer = self.writer(rows);

@@ -27,7 +27,8 @@ impl Engine {
         Some(())
     }
 
-    /// Records when each participant is first exposed to the running recording, and so to its notice.
+    /// Tracks when each participant was first included in the running recording, which is when their recording notice
+    /// starts.
     pub(crate) fn track_room_notices(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let previous = &call.recording.room.as_ref()?.notified;

@@ -100,7 +100,8 @@ impl Engine {
         if let Some(team) = spec.teams.iter().find(|team| !site.has_team(team)) {
             return Err(Rejection::NotFound(format!("team {team}")));
         }
-        // The API explains these, so only a concurrent site change gets here.
+        // The API has already validated these with a detailed error, so only a concurrent site change can fail this
+        // check.
         if (spec.role == Role::User) != spec.extension.is_some() || !spec.has_owner_in(site) {
             return Err(Rejection::Stale);
         }

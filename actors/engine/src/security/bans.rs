@@ -1,9 +1,9 @@
-//! Bans: sources that brute-force passwords or scan for accounts are temporarily blocked on every node, as are manually
+//! Bans. Sources that brute-force passwords or scan for accounts are temporarily blocked on every node, as are manually
 //! banned ones.
 //!
-//! Password spraying is treated like brute force on one account: for some minutes, logins from that source are checked
-//! only for extensions already registered from it. An office's phones therefore keep working, and new ones can register
-//! afterwards.
+//! Password spraying is treated like brute force on one account: for some minutes, logins from that source are accepted
+//! only for extensions already registered from it. An office's existing phones therefore keep working, and new ones can
+//! register afterwards.
 //!
 //! Invariants: an address with a registered phone or a trunk is never fully banned automatically; addresses of the
 //! cluster, of trunks and of fixed devices cannot be banned manually either; bans are bounded in number and expire.
@@ -198,7 +198,8 @@ impl Engine {
                 return Some((BanLevel::Logins, limits::BAN_ACCOUNT_MS));
             }
             (BanReason::BruteForce, false) | (BanReason::Manual, _) => BanLevel::Banned,
-            // A spoofed datagram can start a scan, but cannot answer a challenge.
+            // Only throttle: a scan can be faked with spoofed datagrams, whereas brute force has to answer a challenge.
+            // A source with registered phones is never fully banned.
             (BanReason::BruteForce, true) | (BanReason::Scan, false) => BanLevel::Throttled,
             // Many phones booting at once look like a scan.
             (BanReason::Scan, true) => return None,
@@ -234,8 +235,9 @@ impl Engine {
         Reply::Done
     }
 
-    /// Expires a ban, unless it has been replaced by a later one. A password-spraying source stays throttled for a
-    /// while: it may have been throttled before, and must not benefit from its guessing.
+    /// Expires a ban, unless it has been replaced by a later one. A password-spraying ban is downgraded to throttling
+    /// rather than lifted, because it may have replaced a throttle, and the source must not escape that by guessing
+    /// passwords.
     pub(crate) fn ban_due(&mut self, key: &BanKey) {
         let row = self.state.bans.get(key);
         let Some(row) = row.filter(|row| row.until <= self.state.meta.now).cloned() else {

@@ -1,14 +1,14 @@
 //! Guests (unauthenticated callers) and failed logins.
 //!
 //! Guests can reach public numbers only. A rejected guest call leaves no CDR and no event. The receiving node checks
-//! `State::guest_rejection` before proposing anything, so such a call costs no log entry either. The same applies to
-//! another PBX that tries us first for every number, including its own.
+//! `State::guest_rejection` before proposing anything, so such a call does not create a log entry either. The same
+//! applies to calls from another PBX that routes every number here first, including its own.
 //!
 //! Concurrent guest calls per source are limited cluster-wide. The receiving node checks that too; if calls arrive at
 //! several nodes simultaneously, the commit rejects the excess.
 //!
-//! `queued_guests.rs` covers how guests wait in a queue, and `silent_guests.rs` when agents are rung for guests who
-//! have sent no media.
+//! `queued_guests.rs` covers how guests wait in a queue, and `silent_guests.rs` covers when agents are rung for guests
+//! who have sent no media.
 
 use strowger_model::command::{FailedLogins, Reply};
 use strowger_model::ids::NodeId;

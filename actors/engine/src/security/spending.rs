@@ -4,9 +4,9 @@
 //! passes through here, whether dialled, forwarded, transferred, added to a conference or called back. Only emergency
 //! calls are exempt.
 //!
-//! Invariants: no limit is ever overshot, since a call is counted and its first minute reserved in the commit that
-//! sends it; each further minute is reserved before it starts, by the bill's deadline; a bill is closed with its leg,
-//! whatever happens to the call.
+//! Each trunk leg subject to limits has a bill, which tracks the minutes reserved for it. Invariants: no limit is ever
+//! exceeded, since a call is counted and its first minute reserved in the commit that dials it; a deadline reserves
+//! each further minute before it starts; a bill is closed with its leg, whatever happens to the call.
 
 use strowger_model::call::{CallRow, Cause, DesiredLegState, ForwardInfo, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
@@ -303,7 +303,7 @@ impl Engine {
         }
     }
 
-    /// Applies a new site's limits, from now on also to calls in progress.
+    /// Applies the limits of a new site version. Calls in progress are subject to them from now on.
     pub(crate) fn reconcile_spending(&mut self, site: &Site) {
         let obsolete = self
             .state

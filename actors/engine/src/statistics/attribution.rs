@@ -85,7 +85,7 @@ impl Engine {
     }
 }
 
-/// The menu or flow in which a call started. A survey or an overflow destination is no entry point.
+/// The menu or flow in which a call started. A survey or an overflow destination does not count as an entry point.
 fn ivr_entry(cdr: &CdrRow) -> Option<&Script> {
     let first = cdr.menus.first()?;
     let entered = cdr.counted.iter().find(|event| event.event == StatsEvent::Entered);

@@ -29,12 +29,13 @@ impl Engine {
         self.count_in_interval(subject, at, event);
     }
 
-    /// The owners of a queue that was moved or removed.
+    /// The history of clients that have owned a queue, if it was ever moved to another client or removed.
     pub(crate) fn owners_of_queue(&self, tenant: &TenantId, queue: &QueueName) -> Option<&QueueOwners> {
         self.state.sites.get(tenant)?.ownership_history.queue_owners.get(queue)
     }
 
-    /// The per-client subject in which a queue's facts also count, unless `select` picks the first owner.
+    /// The per-client subject under which a queue's events are also counted. `None` if `select` picks the queue's first
+    /// owner.
     fn stored_client_subject(
         &self,
         (tenant, subject): &TenantKey<Subject>,
@@ -44,7 +45,8 @@ impl Engine {
         (owner_index > 0).then(|| (tenant.clone(), subject.per_client_subject(owner_index)))
     }
 
-    /// Does not touch the live counters, whose growth the wallboard and metrics read as current traffic.
+    /// Counts an event in its interval only. The live counters are left alone, because the wallboard and metrics read
+    /// any increase in them as current traffic.
     pub(crate) fn count_in_interval(&mut self, subject: TenantKey<Subject>, at: TimeMs, event: StatsEvent) {
         let interval = self.state.intervals.counters.entry((subject, interval_start(at)));
         interval.or_default().record(event);
@@ -122,7 +124,7 @@ impl Engine {
             for subject in outcome.subjects() {
                 let subject = (cdr.tenant.clone(), subject);
                 if !self.state.stats.contains_key(&subject) {
-                    // Listings enumerate subjects by these rows.
+                    // Create the statistics row, because listings find their subjects through these rows.
                     self.stats_row_mut(&subject);
                 }
                 let client_subject = self.stored_client_subject(&subject, |owners| {
@@ -209,10 +211,11 @@ impl Engine {
         }
     }
 
-    /// Excludes cluster downtime from wrap-up time. `before` is the time of the previous entry.
+    /// Excludes cluster downtime from wrap-up time. `before` is the time of the previous log entry.
     ///
-    /// An idle cluster writes no entries either, so only an overdue deadline reveals downtime. One is due at least
-    /// every [`limits::EVENTS_PRUNE_INTERVAL_MS`], which bounds the overcount.
+    /// A gap between entries does not prove downtime, since an idle cluster writes none either; only an overdue
+    /// deadline does. A deadline is due at least every [`limits::EVENTS_PRUNE_INTERVAL_MS`], which bounds how much
+    /// downtime is still counted.
     pub(crate) fn exclude_downtime(&mut self, before: TimeMs) {
         let now = self.state.meta.now;
         let stopped_at = self.state.deadlines.first().map(|(due, _)| before.max(*due));
@@ -281,8 +284,8 @@ impl Engine {
         }
     }
 
-    /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
-    /// their number is limited.
+    /// The category under which a pause is counted. Reasons that the site does not list are free text, so the number of
+    /// categories is limited.
     pub(crate) fn pause_category(&self, agent: &TenantKey<AgentId>, reason: &str) -> Option<String> {
         let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
         let row = self.state.stats.get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));

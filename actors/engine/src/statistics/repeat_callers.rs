@@ -1,5 +1,5 @@
-//! Wait reasons, and repeat callers for first-call resolution (FCR): callers who return to a queue in which an agent
-//! has already answered them.
+//! Wait reasons, and repeat callers for first-call resolution (FCR). A repeat caller is one who returns to a queue in
+//! which an agent has already answered them.
 //!
 //! Invariant: each answered call is counted as unresolved at most once.
 
@@ -98,7 +98,7 @@ impl Engine {
             let key = contact_key(at, &tenant, queue, caller);
             let row = read_row::<LastContactRow>(rows, Table::LastContact, &key);
             let is_repeat = |row: &LastContactRow| {
-                // A caller answered in this same call was requeued from hold or transferred.
+                // If the earlier answer was in this same call, the caller was only requeued from hold or transferred.
                 row.call != contact.call && now.since(row.at) <= limits::FCR_WINDOW_MS
             };
             let Some(row) = row.filter(is_repeat) else {

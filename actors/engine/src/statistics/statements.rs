@@ -26,7 +26,8 @@ impl Engine {
         hours.is_some_and(|(hours, _)| !self.is_open(&site.tenant, hours))
     }
 
-    /// Marks the new CDR of a campaign call for billing, once its task has the call's answers.
+    /// Classifies the new CDR of a campaign call for billing. Must run after the call's survey answers have been copied
+    /// to its task.
     pub(crate) fn classify_campaign_call(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
         let call_task = cdr.task.as_ref().filter(|_| self.has_level(3))?;
         let content = self.site(&cdr.tenant)?.campaign(&call_task.campaign).map(|spec| &spec.content);

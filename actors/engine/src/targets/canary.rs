@@ -1,4 +1,5 @@
-//! Splits calls between the versions of a canary, and rolls it back in the commit that completes a breach.
+//! Splits calls between a canary's baseline and candidate versions, and rolls the canary back in the same commit as the
+//! call that breaches one of its targets.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, Disposition};
@@ -18,7 +19,8 @@ use strowger_state::store::truncate_for_audit;
 use crate::Engine;
 
 impl Engine {
-    /// Starts new and edited canaries. A rollback survives edits, and for a while the canary's removal from the site.
+    /// Starts new and edited canaries. A rolled-back canary stays rolled back after an edit, and for a retention period
+    /// after it is removed from the site.
     pub(crate) fn reconcile_canaries(&mut self, before: Option<&Site>, site: &Site) {
         let obsolete = self.state.canaries.keys_if(|_, row| {
             row.tenant == site.tenant
@@ -61,7 +63,8 @@ impl Engine {
         });
     }
 
-    /// The version of each canary that a call would get now. It keeps its first one unless that is rolled back.
+    /// The version of each canary that a call would get now. A call keeps the version that it first got, unless that
+    /// has been rolled back.
     pub(crate) fn canary_choices(&self, id: CallId) -> Vec<CanaryChoice> {
         let choice = |row: &CanaryRow| {
             let call = self.state.calls.get(&id).filter(|call| call.tenant == row.tenant)?;
@@ -163,7 +166,7 @@ impl Engine {
     pub(crate) fn roll_back_canary(&mut self, key: &TenantKey<String>, rollback: CanaryRollback) {
         let fields = [("target", Value::from(rollback.target.clone())), ("reason", rollback.reason.as_str().into())];
         self.event("canary.rolled_back", &key.1, fields);
-        // A manual rollback is audited like any other command.
+        // Only an automatic rollback needs an audit entry here; a manual one is audited like any other command.
         if rollback.target.is_some() {
             let entry = AuditRow {
                 at: self.state.meta.now,
@@ -183,7 +186,8 @@ impl Engine {
     }
 }
 
-/// True if a site change leaves a canary's samples valid, as a new percentage or threshold does.
+/// Whether a canary's samples stay valid after a site change, for example one that only alters a percentage or
+/// threshold.
 fn samples_stay_valid(before: &Site, site: &Site, name: &str, spec: &CanarySpec) -> bool {
     let is_same_script = match &spec.candidate {
         Script::Menu(menu) => before.menus.get(menu) == site.menus.get(menu),

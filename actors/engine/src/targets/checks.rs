@@ -71,7 +71,7 @@ impl Engine {
         match (is_met, was_breached) {
             (Some(false), _) => self.event("target.breached", &key.1, fields),
             (Some(true), true) => self.event("target.recovered", &key.1, fields),
-            // A closed weekend must not clear Friday's alarm.
+            // A day without a result, such as a closed weekend day, must not clear an earlier breach.
             (None, true) => {
                 if let Some(row) = self.state.targets.get_mut(&key) {
                     row.checked_to = check.to;

@@ -1,4 +1,4 @@
-//! The transcription queue. The commit that ends a recording queues it, and the first result wins.
+//! The transcription queue. A recording is queued in the commit that ends it, and only the first result is accepted.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::RecordingId;

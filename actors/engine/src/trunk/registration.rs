@@ -72,8 +72,8 @@ impl Engine {
                     && new.login() == account.login()
                     && new.realm == account.realm
             });
-            // The current password belongs to a different account. A restored version's password comes with the
-            // command.
+            // Delete the password if it belongs to a different account. A restored site version supplies its own
+            // password in the command.
             let is_obsolete = match removal {
                 RemovalMode::Purge => new.is_none(),
                 RemovalMode::Retain => new.is_some() && !is_same_account,

@@ -61,8 +61,8 @@ impl Engine {
         cdr.menus.iter().rev().find_map(in_session)
     }
 
-    /// Usage by the matching rows in percent: of the mailbox's quota or the global ones, whichever is highest. A
-    /// message still being recorded counts at its maximum length.
+    /// The percentage of quota that the matching rows use: the highest of the per-mailbox message limit, the global
+    /// message limit and the global duration limit. A message still being recorded counts at its maximum length.
     fn usage_percent(&self, key: &TenantKey<MailboxName>, predicate: impl Fn(&VoicemailRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
         let all = || self.state.messages.values().filter(|row| predicate(row));
@@ -98,7 +98,8 @@ impl Engine {
             })
     }
 
-    /// The first of these that exists: the temporary greeting, `kind`, the unavailable greeting, the site's.
+    /// The greeting to play, which is the first of these that exists: the temporary greeting, the greeting of `kind`,
+    /// the unavailable greeting, the site's default.
     pub(crate) fn greeting_of(&self, key: &TenantKey<MailboxName>, kind: GreetingKind) -> Option<MailboxAudio> {
         let personal = [GreetingKind::Temporary, kind, GreetingKind::Unavailable]
             .into_iter()

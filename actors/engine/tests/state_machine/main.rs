@@ -1,5 +1,5 @@
-//! Tests of the whole state machine: every path of calls, queues, agents, registrations and nodes,
-//! through the encoded form of commands, with the invariants checked after each entry.
+//! End-to-end tests of the state machine, covering calls, queues, agents, registrations and nodes. Commands are
+//! submitted in their encoded form, and the invariants are checked after each log entry.
 
 mod acd;
 mod breaker;

@@ -8,7 +8,8 @@ use crate::call::Caller;
 use crate::ids::{CallId, ClientName, CustomerId, QueueName, TenantId};
 use crate::time::TimeMs;
 
-/// The minimum common suffix of two numbers that differ only by a prefix.
+/// The minimum number of trailing digits that two numbers must share to count as the same number with different
+/// prefixes.
 const SUFFIX_DIGITS_MIN: usize = 7;
 
 /// A caller with one or more abandoned calls. There is one row per customer and client.
@@ -41,8 +42,8 @@ pub struct AbandonedCallerRow {
 }
 
 impl AbandonedCallerRow {
-    /// True if a connected call of this client and queue resolves the row. Calls that we originate have no client, and
-    /// resolve the rows of every client.
+    /// True if a connected call for this client and queue counts as having reached the caller. Calls that we originate
+    /// have no client, and count for the abandoned callers of every client.
     pub fn is_resolved_by(&self, client: Option<&ClientName>, queue: Option<&QueueName>) -> bool {
         client.is_none() || self.client.as_ref() == client || Some(&self.queue) == queue
     }
@@ -54,7 +55,7 @@ impl AbandonedCallerRow {
 
     fn has_number(&self, number: &str) -> bool {
         if !number.ends_with(|last: char| last.is_ascii_digit()) {
-            // A name, such as an agent's, matches no E.164 number, so none needs formatting.
+            // A name, such as an agent's, can never match an E.164 number, so skip formatting that number.
             return is_same_number(&self.from.number, number);
         }
         // Every ended call is compared with all rows, so check the last digits first: most differ there.

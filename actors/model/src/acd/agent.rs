@@ -29,7 +29,7 @@ pub enum AgentActivity {
     WrapUp(TimeMs),
 }
 
-/// Wrap-up that an agent has requested, instead of the queue's timed one.
+/// Wrap-up that the agent has requested manually, instead of the queue's timed wrap-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ManualWrapUp {
     /// It starts after the current call.
@@ -59,7 +59,7 @@ pub struct AgentRow {
     #[default(AgentState::SignedOut)]
     #[serde(rename = "shown")]
     pub reported_state: AgentState,
-    /// The agent's time is included in the statistics up to here.
+    /// The time up to which this agent's state durations have been added to the statistics.
     pub counted_to: TimeMs,
     /// The queue of the last offer, to which ring and wrap-up time are also attributed.
     pub serving: Option<QueueName>,
@@ -79,7 +79,7 @@ pub struct AgentRow {
     /// The sign-in time; `None` while signed out. Signing out during a call takes effect when the call ends.
     #[serde(rename = "at_work_since")]
     pub signed_in_since: Option<TimeMs>,
-    /// The total signed-in time before that.
+    /// The total signed-in time before `signed_in_since`.
     #[serde(rename = "at_work_ms")]
     pub signed_in_ms: u64,
     /// Accumulated ms per state, indexed by [`AgentState::slot`]. Excludes the current interval and signed-out time.
@@ -99,8 +99,8 @@ pub struct AgentRow {
     /// The agent desktop's state: last call, messages and help request.
     #[serde(rename = "workplace", default, skip_serializing_if = "crate::encoding::is_default")]
     pub desktop: DesktopSession,
-    /// The reason under which the current pause is counted. Unlike `paused`, it is retained until the time has been
-    /// counted.
+    /// The pause reason to which the statistics attribute the current pause. Unlike `paused`, it is retained until the
+    /// pause time has been added to them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted_pause: Option<String>,
     /// The agent's temporary assignments, with the expiry of each.

@@ -6,10 +6,11 @@ use crate::acd::agent::AgentState;
 use crate::ids::{AgentId, QueueName, TenantId};
 use crate::time::TimeMs;
 
-/// Signed-in time in one state. It is written when the statistics count that time, so the two agree.
+/// A period that a signed-in agent spent in one state. It is written when that period is added to the statistics, so
+/// that both report the same totals.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentSpanRow {
-    /// The log index, and the position among that entry's spans.
+    /// Combines the log index with the span's position within that log entry.
     pub id: u64,
     pub tenant: TenantId,
     pub agent: AgentId,

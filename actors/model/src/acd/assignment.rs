@@ -1,7 +1,7 @@
 //! The order in which waiting callers are served and ready agents get offers.
 //!
-//! Invariants: both orders are total. Callers past the ageing ceiling precede all others, and are served in arrival
-//! order.
+//! Both orders are total. Callers who have waited longer than the ageing ceiling ("aged" callers) precede all others,
+//! and are served in arrival order.
 
 use std::cmp::Reverse;
 

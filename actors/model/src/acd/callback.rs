@@ -137,8 +137,8 @@ impl CallbackRow {
         Self { id, tenant, queue, from, to, order: id.0, since: requested_at, requested_at, ..Self::default() }
     }
 
-    /// True while it is not queued for an agent. Its id may then refer to a caller who left a voicemail and is waiting
-    /// in a queue on the same call.
+    /// True while the callback is waiting for a retry or suspended, and so not queued for an agent. In that case its id
+    /// may also belong to a live call, whose caller left a voicemail and then entered a queue.
     pub fn is_dormant(&self) -> bool {
         matches!(self.state, CallbackState::RetryWait { .. } | CallbackState::Suspended { .. })
     }

@@ -1,5 +1,6 @@
-//! Indexes of eligible agents and waiting callers, so that an event touches only the affected queues. Each queue has
-//! one pool per relaxation step, with its eligible, working and ready agents and its waiting callers.
+//! Indexes of eligible agents and waiting callers, so that an event touches only the affected queues. A queue can widen
+//! its set of eligible agents in steps as a caller waits (relaxation). Each step has a pool, which holds its eligible,
+//! working and ready agents and its waiting callers.
 //!
 //! Everything here is derived from rows, and rebuilt on restart. The ordering rules are in [`crate::acd::assignment`].
 
@@ -82,23 +83,24 @@ pub struct RoutingRequest {
 #[derive(Clone, Copy, Debug)]
 pub enum PoolCursor {
     Start,
-    /// The aged callers up to this one.
+    /// The scan has returned the aged callers up to this arrival order.
     Aged(u64),
-    /// The aged callers whose order is below `aged_end`, and the others up to `last`.
+    /// The scan has returned the aged callers whose order is below `aged_end`, and the remaining callers up to `last`.
     Ranked {
         /// The order of the first caller who was not aged.
         aged_end: u64,
-        /// A rank and an order.
+        /// The rank and arrival order of the last caller returned.
         last: (Reverse<i64>, u64),
     },
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct PoolScan {
-    /// The time that decides who is aged.
+    /// The time against which waits are compared with the ageing ceiling.
     pub now: TimeMs,
-    /// Downtime ages callbacks but not calls, so an aged caller can queue behind one who is not. Below level 3, that
-    /// caller is skipped.
+    /// Whether to include aged callers who arrived after a caller who is not aged. This can happen because cluster
+    /// downtime counts towards the wait of callbacks, but not of calls. Below feature level 3, such callers are
+    /// skipped.
     pub ranks_late_aged: bool,
 }
 
@@ -118,7 +120,7 @@ pub struct Dispatch {
     reserved: BTreeMap<TenantScoped<AgentId>, BTreeMap<u64, CallId>>,
     /// Pools in which a match may have become possible.
     dirty_pools: BTreeSet<PoolId>,
-    /// Agents for whose reserved callers a match may have become possible.
+    /// Agents who may now be matched with a caller who is reserved for them.
     dirty_agents: BTreeSet<TenantScoped<AgentId>>,
 }
 

@@ -31,7 +31,7 @@ pub struct WaitEstimator {
     waited_ms: u64,
 }
 
-/// The callers and agents that a caller's wait depends on.
+/// The queue and staffing figures from which a caller's wait is estimated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WaitInputs {
     /// The caller's effective queue position, counted from 1, in thousandths. Callers of queues that share agents with

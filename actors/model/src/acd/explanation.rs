@@ -1,7 +1,8 @@
-//! Why a caller was offered to an agent. It is written with the assignment, and retained as long as the CDR.
+//! Routing explanations, which record why a caller was offered to an agent. Each is written with the assignment, and
+//! retained as long as the CDR.
 //!
-//! Invariant: an encoded explanation has at most [`limits::EXPLANATION_BYTES`] bytes. Agents that do not fit are only
-//! counted.
+//! Invariant: an encoded explanation has at most [`limits::EXPLANATION_BYTES`] bytes. Agents that do not fit are
+//! dropped from the lists, but still included in the counts.
 
 use serde::{Deserialize, Serialize};
 

@@ -16,8 +16,8 @@ pub struct LastContactRow {
     pub call: CallId,
 }
 
-/// The key prefix of the period that contains `at`. A period lasts [`limits::FCR_WINDOW_MS`], so a relevant contact is
-/// in the current or previous one.
+/// The key prefix of the period that contains `at`. A period is as long as the first-call resolution window
+/// ([`limits::FCR_WINDOW_MS`]), so a lookup needs to check only the current and the previous period.
 pub fn contact_period(at: TimeMs) -> [u8; 4] {
     let period = at.0 / limits::FCR_WINDOW_MS;
     u32::try_from(period).unwrap_or(u32::MAX).to_be_bytes()

@@ -10,7 +10,7 @@ use crate::ids::QueueName;
 use crate::site::{AgentSpec, Site};
 use crate::time::TimeMs;
 
-/// An agent's state in one queue. The default takes calls.
+/// An agent's state in one queue. By default, the agent is logged in and not paused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueMembership {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -74,7 +74,7 @@ pub enum MembershipChange {
     SetPauses(Vec<QueueName>, Option<String>),
 }
 
-/// An agent's memberships, as the dispatcher needs them.
+/// An agent's per-queue exclusions and penalties, in the form that the dispatcher uses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueOverrides {
     /// Queues that make no offers to the agent.
@@ -113,12 +113,13 @@ impl AgentRow {
         self.memberships.get(queue).is_some_and(|member| member.has_left)
     }
 
-    /// The reason for a pause in this queue, apart from Not ready.
+    /// The reason for a pause in this queue alone, regardless of the agent's overall Not ready state.
     pub fn queue_pause(&self, queue: &QueueName) -> Option<&String> {
         self.memberships.get(queue)?.paused.as_ref()
     }
 
-    /// Leaving or pausing a queue also excludes the queues that overflow to the agent only through it.
+    /// Computes the agent's exclusions and penalties. Leaving or pausing a queue also excludes any other queue whose
+    /// calls reach the agent only by overflowing to that one.
     pub fn queue_overrides(&self, site: &Site, spec: &AgentSpec) -> QueueOverrides {
         let mut overrides = QueueOverrides::default();
         for (queue, member) in &self.memberships {

@@ -39,7 +39,7 @@ pub struct CallMonitor {
     #[serde(rename = "at")]
     pub extension: Extension,
     pub mode: MonitorMode,
-    /// The only leg that hears a whisper; `None` follows the agent.
+    /// The only leg that hears a whisper; `None` selects the default target, normally the agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub whisper_to: Option<LegId>,
     /// The agent's phone and call lists may indicate the monitoring.
@@ -92,8 +92,9 @@ impl CallRow {
         }
     }
 
-    /// Why a token scoped to `queues` (empty means unrestricted) may not monitor this call. Conference rooms have their
-    /// own access control, and a scoped token requires the call to be in one of its queues.
+    /// The reason why a token scoped to `queues` (empty means unrestricted) may not monitor this call, or `None` if it
+    /// may. Conference rooms cannot be monitored, because they have their own access control. A scoped token may
+    /// monitor only calls in one of its queues.
     pub fn monitoring_refusal(&self, queues: &BTreeSet<QueueName>, fallback: Option<&QueueName>) -> Option<String> {
         let queue = self.queue_entry.as_ref().map(|entry| &entry.queue).or(fallback);
         let is_in_scope = queues.is_empty() || queue.is_some_and(|queue| queues.contains(queue));

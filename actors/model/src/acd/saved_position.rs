@@ -29,8 +29,9 @@ impl SavedPositionRow {
     }
 }
 
-/// Counts the entries before a position in an ordered set of `len`. `before` yields those entries and `from` the rest.
-/// Both advance in lockstep until the shorter ends, so the tail is as cheap as the head.
+/// Counts the entries before a position in an ordered set of `len` entries. `before` yields those entries and `from`
+/// the rest. Both iterators advance in lockstep until the shorter one ends, so a position near the tail is as cheap to
+/// compute as one near the head.
 pub fn count_ahead(len: usize, mut before: impl Iterator, mut from: impl Iterator) -> usize {
     let mut counted = 0;
     loop {

@@ -1,4 +1,4 @@
-//! Agents' shifts. They are a plan to measure against, and never affect routing.
+//! Agents' scheduled shifts. They are used only to compare actual activity with the schedule, and never affect routing.
 
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,8 @@ pub struct ShiftEntry {
 }
 
 impl ShiftRow {
-    /// One day more than the retention period, which covers night shifts and time zones.
+    /// The earliest day to retain for this retention cutoff. One extra day is kept, to cover night shifts and time
+    /// zones.
     pub fn first_retained_day(cutoff: TimeMs) -> u64 {
         (cutoff.0 / crate::limits::DAY_MS).saturating_sub(1)
     }

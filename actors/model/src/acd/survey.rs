@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{AgentId, QueueName};
 
-/// The name of the answer that statistics count.
+/// The name of the survey answer that is reported in statistics.
 pub const SCORE: &str = "score";
 const SCORE_MAX: u8 = 5;
 /// The lowest score of a satisfied caller.

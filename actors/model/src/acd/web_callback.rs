@@ -16,7 +16,7 @@ pub struct WebCallback {
     pub number: E164,
 }
 
-/// A chat's accepted requests of the last 24 hours.
+/// The callback requests that a web chat has accepted in the last 24 hours.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebCallbackLog {
     /// The time of each, and a digest of its number that is too short to identify a person.

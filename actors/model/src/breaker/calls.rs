@@ -4,7 +4,8 @@ use crate::call::{CallRow, DesiredLegState, LegRole, LegRow};
 use crate::ids::TrunkName;
 
 impl CallRow {
-    /// True if an extension or agent is on the line, and can wait for the first trunk leg.
+    /// True if the call can wait for a rate-limit slot before its first trunk leg is dialled. This requires an
+    /// extension or agent to be on the line.
     pub fn can_wait_for_slot(&self) -> bool {
         let is_dialling =
             self.is_ringing() && self.from.extension.is_some() || self.auto_dialling().is_some() && !self.is_over();
@@ -16,7 +17,8 @@ impl CallRow {
             && !self.legs.iter().any(|leg| matches!(leg.role, LegRole::Trunk(..)))
     }
 
-    /// True if a further leg on this trunk is a failover between its destinations.
+    /// True if the call already has a leg on this trunk, so that another leg would be a failover between the trunk's
+    /// destinations.
     pub fn has_tried(&self, trunk: &TrunkName) -> bool {
         self.legs.iter().any(|leg| matches!(&leg.role, LegRole::Trunk(name, _) if name == trunk))
     }

@@ -5,7 +5,8 @@ use crate::trunk::is_carrier_rejection;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SipScope {
-    /// The carrier did its job: busy, no answer, an unknown number. Only a long run of one result is suspect.
+    /// A result caused by the callee, not the carrier: busy, no answer or an unknown number. Only a long run of
+    /// identical results suggests a carrier fault.
     Callee,
     /// A carrier fault only if it affects several numbers in a row.
     Ambiguous,

@@ -1,4 +1,4 @@
-//! The circuit breaker state of automatic calls and their items.
+//! The state that circuit breakers track for each automatic call, and for its task, callback or fax (its item).
 
 use std::fmt;
 
@@ -16,11 +16,11 @@ pub struct AutoDial {
     /// The id of its task, callback or fax.
     pub item: u64,
     pub refunds: Refunds,
-    /// The open trunk that it may probe.
+    /// The trunk with an open breaker on which this call may be sent as a probe.
     pub probe: Option<TrunkName>,
     /// Its current trunk leg.
     pub progress: DialProgress,
-    /// Set if the call is to cost no attempt.
+    /// Set if the call should not count against the item's attempt limit.
     pub refund: Option<Refund>,
     /// The callee may have noticed one of its legs.
     pub may_have_rung: bool,
@@ -58,14 +58,14 @@ pub enum CarrierResponse {
     Final(String, Option<u32>),
 }
 
-/// An item's refunds since it last spent an attempt.
+/// The attempts refunded to an item since the last one that counted against its limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refunds {
     /// The first call that a carrier failed.
     pub first: Option<CallId>,
     /// Calls that a carrier failed.
     pub count: u32,
-    /// The subset attributed to the number.
+    /// How many of those failures were attributed to the dialled number.
     pub strikes: u32,
     /// Calls that rang the callee.
     pub rung: u32,
@@ -74,17 +74,17 @@ pub struct Refunds {
     pub known_status: Option<u16>,
 }
 
-/// A spent attempt that is refunded if it helps to open a breaker.
+/// A failed attempt that has been counted, but is refunded if the failure contributes to opening a breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dispute {
     pub call: CallId,
     /// The callee may have noticed it.
     pub has_rung: bool,
-    /// It ended with a callee result, which only a run of identical results refunds.
+    /// The failure looked like the callee's, so it is refunded only as part of a run of identical results.
     pub is_callee_result: bool,
 }
 
-/// The decision that a call costs no attempt.
+/// The decision not to count a call against its item's attempt limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refund {
     /// The item's refunds, including this one.
@@ -156,7 +156,7 @@ impl AutoDial {
         Some(refund)
     }
 
-    /// Set if the call's failure may yet turn out to be a provider's.
+    /// Returns a dispute if the call's failure may later turn out to be the provider's fault.
     pub fn dispute(&self, call: CallId) -> Option<Dispute> {
         let is_rejected = self.progress.status.is_some();
         (is_rejected || self.bot_served == Some(false)).then_some(Dispute {

@@ -1,7 +1,8 @@
-//! Circuit breakers of trunks and voice bots, and outbound pacing.
+//! Circuit breakers for trunks and voice bots, and outbound pacing.
 //!
-//! A breaker holds back only automatic calls: campaigns, callbacks and faxes. Its streak is in dial order, because
-//! rejections arrive seconds earlier than answers.
+//! A breaker blocks only automatic calls: campaigns, callbacks and faxes. Consecutive failures are tracked in the order
+//! in which the calls were dialled, not the order of their results, because rejections arrive seconds earlier than
+//! answers.
 
 mod calls;
 pub mod classify;
@@ -52,7 +53,7 @@ pub struct BreakerRow {
     pub admitted: Vec<TimeMs>,
 }
 
-/// An outage.
+/// The state of an open breaker, which lasts until the provider recovers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenBreaker {
     pub since: TimeMs,
@@ -66,7 +67,8 @@ pub struct OpenBreaker {
     pub needs_audio: bool,
     /// A bot has passed a probe, and gets one trial call at a time.
     pub is_half_open: bool,
-    /// The status of the identical callee results that opened a trunk's breaker. Only another result closes it.
+    /// The SIP status, if a run of identical callee failures opened the trunk's breaker. Only a call with a different
+    /// result closes it.
     pub run_status: Option<u16>,
 }
 
@@ -80,7 +82,7 @@ pub struct CalleeResult {
     pub charged: Option<(TaskId, CallId)>,
 }
 
-/// A task, callback or fax in a streak.
+/// A task, callback or fax in the current run of consecutive failures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedItem {
     pub item: u64,
@@ -132,7 +134,8 @@ impl BreakerRow {
         self.streak.insert(index, failed);
     }
 
-    /// True if a 180, or a bot's first response, is more progress than any of the failed calls made.
+    /// True if a 180 response, or a bot's first response, is enough to clear the failure streak, because none of the
+    /// failed calls got that far.
     pub fn is_cleared_by_progress(&self) -> bool {
         !self.streak.is_empty() && self.streak.iter().all(|item| !item.is_late) && self.run_status().is_none()
     }
@@ -159,7 +162,7 @@ impl BreakerRow {
     }
 }
 
-/// When a sliding window has room again; `None` if it has now.
+/// The time at which a sliding rate-limit window next has a free slot; `None` if one is free now.
 pub fn next_slot(window: &[TimeMs], rate: Option<u32>, now: TimeMs) -> Option<TimeMs> {
     let oldest = window.get(window.len().checked_sub(rate? as usize)?)?;
     Some(oldest.plus(limits::CPS_OUT_WINDOW_MS)).filter(|slot| *slot > now)

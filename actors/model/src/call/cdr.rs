@@ -153,7 +153,7 @@ pub struct CdrRow {
     /// The external party's personal data was erased. The CDR remains, so that totals and bills still match.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_erased: bool,
-    /// Each agent's outcome counts. In a CDR of feature level 1 only the last one does.
+    /// True if each agent's outcome is counted. CDRs written at feature level 1 count only the call's last outcome.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_outcome_per_agent: bool,
     /// The caller withheld the number (CLIR).
@@ -165,11 +165,13 @@ pub struct CdrRow {
     /// The queue of its campaign. Unlike `task`, it survives erasure.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub campaign_queue: Option<QueueName>,
-    /// Those of its queues that had no client. Outcomes there, or outside any queue, count directly for the call's
-    /// client. `None` without a client, and below feature level 3, where they do not.
+    /// The call's queues that belonged to no client. Outcomes set in those queues, or outside any queue, are counted
+    /// directly for the call's client. `None` if the call has no client, and below feature level 3, which does not
+    /// count outcomes that way.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unowned_queues: Option<BTreeSet<QueueName>>,
-    /// Queues that its client lost during the call. Statements still treat them as the client's.
+    /// Queues that stopped belonging to the call's client during the call. Billing statements still treat them as that
+    /// client's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub former_queues: BTreeSet<QueueName>,
     /// Set if a campaign dialled the callee.
@@ -368,20 +370,21 @@ impl CdrRow {
         self.transfers.iter().filter_map(|transfer| transfer.period.as_ref())
     }
 
-    /// The outcomes that count and are billed, oldest first: each agent's last one. One that a supervisor
-    /// sets for the whole call replaces them all.
+    /// The outcomes that are counted and billed, oldest first. Each agent's last outcome is used, unless a supervisor
+    /// sets an outcome for the whole call, which replaces them all.
     pub fn final_outcomes(&self) -> Vec<&ChosenOutcome> {
         let mut outcomes: Vec<&ChosenOutcome> = Vec::new();
         for new in &self.summary.outcomes {
             outcomes.retain(|old| {
                 let agents = old.owner().zip(new.agent.as_ref());
-                // `none given` is listed before outcomes that are older than it.
+                // A `none given` entry can precede older outcomes in the list, so compare the timestamps.
                 let is_newer = new.credited_to.is_some() && old.name == NONE_GIVEN && old.at > new.at;
                 is_newer || self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
             });
             outcomes.push(new);
         }
-        // An agent who repeats the whole call's outcome only confirms it, unless the agent joined later.
+        // If an agent chooses the same outcome that was set for the whole call, it is not counted twice, unless the
+        // agent joined the call after it was set.
         if let Some(call_outcome) = outcomes.iter().copied().find(|outcome| outcome.credited_to.is_some()) {
             let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, call_outcome.at);
             outcomes

@@ -119,14 +119,14 @@ impl CallRow {
         self.customer_first.is_some()
     }
 
-    /// True for an attempt to reach the customer of such a call.
+    /// True for a leg that dials the customer of a customer-first call.
     pub fn is_customer_leg(&self, leg: &LegRow) -> bool {
         self.customer_first.as_ref().is_some_and(|first| {
             leg.is_external_party() && leg.epoch_offset == 0 && first.answered.is_none_or(|answered| leg.id <= answered)
         })
     }
 
-    /// True until that customer answers.
+    /// True until the customer of a customer-first call answers.
     pub fn is_ringing_customer(&self) -> bool {
         !self.is_over() && self.customer_first.as_ref().is_some_and(|first| first.answered.is_none())
     }

@@ -28,7 +28,8 @@ pub struct ExternalLeg {
 }
 
 impl LegRow {
-    /// The role for signalling, channels and billing: the trunk for an agent on an external number.
+    /// The role used for signalling, channel counting and billing. For an agent on an external number, this is the
+    /// trunk role.
     pub fn transport_role(&self) -> &LegRole {
         self.external.as_ref().and_then(|external| external.trunk_role.as_ref()).unwrap_or(&self.role)
     }

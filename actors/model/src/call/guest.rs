@@ -37,7 +37,7 @@ pub enum AckProof {
 }
 
 impl Cause {
-    /// A guest stayed silent, and no agent was spare (Q.850: recovery on timer expiry).
+    /// A guest sent no media, and no agent was available for it (Q.850: recovery on timer expiry).
     pub const GUEST_TIMEOUT: Self = Self::new(480, 102);
     /// A guest's source address has reached its limit of concurrent calls (Q.850: resource unavailable).
     pub const GUEST_CALL_LIMIT: Self = Self::new(503, 47);

@@ -16,14 +16,15 @@ impl OtherLeg {
     pub const UNKNOWN: Self = Self { call: CallId(0), leg: LegId(0) };
 }
 
-/// How readily a leg moves to another call. Of two legs, the one with the lower value moves.
+/// Decides which of two legs moves when their calls are joined: the one with the lower value.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MovePreference {
     /// A called party.
     Preferred,
-    /// A caller. The call is about this party, so it stays if the other leg can move.
+    /// A caller. The call record belongs to this party, so the leg moves only if the other one cannot.
     IfNeeded,
-    /// The customer of a queue or campaign call, whose attribution would stay behind.
+    /// The customer of a queue or campaign call. Moving this leg would separate it from its queue or campaign
+    /// attribution.
     LastResort,
     /// An agent, whose talk time belongs to the call's queue, or a guest.
     Never,

@@ -31,8 +31,8 @@ pub struct QueueEntry {
     /// The arrival order in the log; lower is earlier.
     pub order: u64,
     pub entered_at: TimeMs,
-    /// The start of the wait for scoring, ordering and relaxation: `entered_at`, or that of an earlier call whose saved
-    /// position was restored.
+    /// The start of the wait, as used for scoring, ordering and relaxation. It equals `entered_at`, unless the caller
+    /// regained the saved position of an earlier call.
     pub since: TimeMs,
     /// The caller's contribution to the score, in addition to the queue weight and wait time: the tier's weight, unless
     /// an operator overrode it.
@@ -62,7 +62,7 @@ pub struct QueueEntry {
     /// The amount deducted from `priority`, so that guests queue behind other callers of equal priority.
     #[serde(rename = "put_back", default, skip_serializing_if = "crate::encoding::is_default")]
     pub guest_penalty: i64,
-    /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
+    /// The caller was requeued after losing the agent in a failover. The queue's statistics do not count this entry.
     #[serde(rename = "is_rescue", default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_failover_requeue: bool,
     /// Until then no agent is offered the call, so that a routing application can select a destination.

@@ -168,8 +168,8 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
                     .get(&leg.id)
                     .is_some_and(|local| local.phase == LegPhase::Alerting || leg.is_confirming())
         });
-    // A node can send from the call's address once it has resumed the caller's leg, or called the
-    // caller itself.
+    // After a failover, defer new INVITEs until this node can send from the call's address. That is the case once it
+    // has resumed the caller's leg, or if it dials the caller itself.
     let can_send = !row.moved
         || row.is_ringing_first_party()
         || row.caller().is_none_or(|caller| {
@@ -215,7 +215,7 @@ fn leg_step(
 ) -> Option<Effect> {
     // The role does not give the direction: we dial a callback's caller, and a party that picks up a call dials us.
     let incoming = leg.target.is_none();
-    // It came from another node or another call.
+    // The leg was taken over from another node, or moved here from another call.
     let moved = row.moved || leg.epoch_offset > 0;
     match (leg.desired, local.phase) {
         (_, LegPhase::Gone | LegPhase::Ending) => None,
@@ -227,7 +227,7 @@ fn leg_step(
         {
             Some(Effect::Resume(leg.id))
         }
-        // The former owner has reported its end, after this one had retransmitted the INVITE.
+        // The previous owner reported that the leg ended, but this node had already retransmitted the INVITE.
         (_, LegPhase::Calling | LegPhase::Alerting | LegPhase::Proposed)
             if leg.invite_epoch.is_some() && !leg.is_live() =>
         {

@@ -209,7 +209,7 @@ impl CallRow {
         answered_at.filter(|at| !is_later(at)).unwrap_or(now)
     }
 
-    /// The party whose own action ended a segment.
+    /// The party who ended a segment by hanging up, declining or transferring.
     fn ended_by<'a>(&'a self, segment: &'a Segment) -> Option<&'a LegRole> {
         let has_left = |role: &&LegRole| {
             let mut legs = self.legs.iter().filter(|leg| leg.role == **role).peekable();

@@ -1,4 +1,5 @@
-//! The data of each call stage. Its behaviour is in the `stages` module of its domain.
+//! The data stored for each call stage. A stage's behaviour is implemented in the `stages` module of the domain that it
+//! belongs to.
 
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +43,7 @@ pub enum Stage {
     #[serde(rename = "Prompting")]
     Originating(Originating),
     Preview(Preview),
-    /// The callee of a campaign or customer-first call rings, without an agent.
+    /// The callee of a campaign or customer-first call is being rung. No agent is on the call yet.
     Outdial(Outdial),
     /// Answering-machine detection analyses the callee's audio.
     Detecting(MachineDetection),
@@ -500,7 +501,7 @@ pub struct Outdial {
     pub until: TimeMs,
 }
 
-/// The wait of a surplus call's callee.
+/// A predictive call that was dialled without a reserved agent has been answered, and the callee is waiting for one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Connecting")]
 pub struct AwaitingAgent {
@@ -517,7 +518,7 @@ pub struct AbandonMessage {
     pub language: Language,
     /// The timeout of the step.
     pub until: TimeMs,
-    /// The start of the callee's wait, while the message may still start in time.
+    /// When the callee began to wait. Set only while the message can still start within the time limit.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub waiting_since: Option<TimeMs>,
 }

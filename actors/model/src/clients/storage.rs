@@ -14,8 +14,9 @@ pub const MB: u64 = 1_000_000;
 /// Stereo G.711.
 const AUDIO_BYTES_PER_MS: u64 = 16;
 
-/// Exists once a client has had a retention period or storage quota. The cursors are replicated, so that each
-/// sweep does bounded work and deletes the same rows on every node.
+/// A client's storage usage and retention cursors. The row is created when the client first gets a retention period or
+/// storage quota. The cursors are replicated, so that each sweep does bounded work and deletes the same rows on every
+/// node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientStorageRow {
     /// The size of the recordings with ids up to `counted_to`.

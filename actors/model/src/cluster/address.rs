@@ -1,8 +1,8 @@
 //! Nodes and service addresses: which nodes are up, and which node holds each address at which epoch.
 //!
 //! Invariants: an address has at most one holder, which is up and eligible, and its epoch increases whenever the holder
-//! changes. A follower address is held by the same node as its lead or by none, so that one call can have a party on
-//! each.
+//! changes. Addresses can be grouped under a lead address. The others in the group (followers) are held by the same
+//! node as the lead or by none, so that one call can have a party on each.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -73,8 +73,9 @@ pub struct AddressRow {
     pub holder: Option<NodeId>,
     /// Increases when the holder changes.
     pub epoch: u32,
-    /// Orders its holders for routers: the Unix time of the last move, and at least one more than before. Unlike the
-    /// epoch, it keeps increasing after a restore, or when the address is removed and added again.
+    /// A sequence number by which routers identify the latest holder. It is the Unix time of the last move, or the
+    /// previous value plus one if that is greater. Unlike the epoch, it keeps increasing after a restore, or when the
+    /// address is removed and added again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub serial: u32,
     /// It moves by a routing protocol or hook, not by ARP.
@@ -111,7 +112,8 @@ impl AddressRow {
         self.membership.map_or(0, |member| member.network)
     }
 
-    /// True if the holder of `lead` should hold this address too, by the plan or the current placement.
+    /// True if this address belongs on the same node as `lead`, according to either the group plan or the current
+    /// placement.
     pub fn is_member_of(&self, lead: IpAddr) -> bool {
         self.lead() == lead || self.follows == Some(lead)
     }

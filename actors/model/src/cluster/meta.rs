@@ -1,4 +1,4 @@
-//! The singleton row of the state: log position, time, feature level and hash.
+//! The state machine's metadata row: log position, time, feature level and state hash.
 
 use std::collections::BTreeMap;
 

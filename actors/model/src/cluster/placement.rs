@@ -116,7 +116,8 @@ impl<'a> Placement<'a> {
         row.holder.is_some_and(|holder| self.is_preferred(row, holder))
     }
 
-    /// When another node of its zone failed, if so recently that this one may be dead too.
+    /// The time at which another node in this node's zone failed, if that was so recent that this node may have failed
+    /// too without being detected yet.
     pub fn suspect_since(self, node: &NodeRow) -> Option<TimeMs> {
         let zone = node.zone()?;
         let failed = self.nodes.values().filter(|other| !other.up && other.zone() == Some(zone));
@@ -141,7 +142,8 @@ impl<'a> Placement<'a> {
             && holder.is_some_and(|holder| self.placement_penalty(row, node) <= self.placement_penalty(row, holder))
     }
 
-    /// Whether the node lacks the address's subnet, and how many followers it cannot serve.
+    /// Ranks how poorly a node suits an address: whether it lacks the address's subnet, and how many of the address's
+    /// followers it cannot serve. Lower is better.
     fn placement_penalty(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
         let is_barred = |follower: &&AddressRow| {
             self.prefers_whole_groups

@@ -1,6 +1,8 @@
-//! Zones: groups of nodes that can fail together, and the timers of failback.
+//! Zones, which are groups of nodes that can fail together, and the timers for failing an address back to its preferred
+//! zone.
 //!
-//! Nodes report a zone only from feature level 3, so no rule that reads one changes an earlier decision.
+//! Nodes report their zone only from feature level 3, so zone-aware rules cannot change the behaviour of earlier
+//! levels.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -45,7 +47,8 @@ pub struct Failbacks {
 }
 
 impl Failbacks {
-    /// Counts a refusal. Otherwise a node whose fault shows only once it holds the address would make it flap.
+    /// Records that the preferred zone failed to serve the address, which lengthens the hold-down. Without this, the
+    /// address would flap if a node's fault appears only while it holds the address.
     pub fn record_refusal(&mut self, address: IpAddr, now: TimeMs) {
         self.refusals.retain(|_, (_, at)| now.since(*at) < REFUSAL_TTL_MS);
         let (count, at) = self.refusals.entry(address).or_default();

@@ -25,7 +25,7 @@ pub enum LegAction {
     Hangup,
 }
 
-/// Actions of operators and agents. Decisions.
+/// An action by an operator or agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     SignIn {
@@ -332,7 +332,7 @@ impl Dial {
     }
 }
 
-/// Changes to a stored recording. Decisions.
+/// Changes to a stored recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordingChange {
     /// Sets or replaces its rating and comment.
@@ -348,7 +348,7 @@ pub enum RecordingChange {
     Remove,
 }
 
-/// Changes to a voicemail message. Decisions.
+/// Changes to a voicemail message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MessageChange")]
 pub enum VoicemailChange {

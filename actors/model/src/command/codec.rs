@@ -45,8 +45,8 @@ const PROPOSER_LOCAL_TAGS: [&[u8]; 5] = [
     b"\x81\xafRecordingCopies",
 ];
 
-/// True for a command that usually only its proposer acts on. If it frees an agent for another node's caller, that node
-/// learns of it a few milliseconds later.
+/// True for a command whose result usually matters only to the node that proposed it. If the command frees an agent for
+/// a caller on another node, that node learns of it a few milliseconds later.
 pub fn is_proposer_local(command: &[u8]) -> bool {
     PROPOSER_LOCAL_TAGS.iter().any(|tag| command.starts_with(tag))
 }

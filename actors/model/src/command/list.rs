@@ -107,7 +107,7 @@ pub struct LeadsImported {
     /// Rows that changed the numbers or columns of a lead on this list.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub updated: u64,
-    /// Closing rows that share only their ID with a lead, which stays open.
+    /// Rows marked as finished that match an existing lead only by ID. That lead stays open.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ambiguous: Vec<u64>,
 }

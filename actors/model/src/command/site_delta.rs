@@ -1,5 +1,5 @@
-//! A site change relative to the active version. Calls wait while a command is replicated and decoded, so it omits
-//! what is unchanged in the text and in the sections that grow with the site.
+//! A site change expressed as a delta from the active version. Calls have to wait while a command is replicated and
+//! decoded, so the delta omits the unchanged parts of the source text and of the sections that grow with the site.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::{Rejection, SiteApply};
 use crate::ids::{AgentId, Extension, QueueName, TenantId};
 use crate::site::row::SiteRow;
 
-/// A [`SiteApply`] without what it shares with its base version.
+/// A [`SiteApply`] from which the parts that equal its base version have been removed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteDelta {
     /// Has only the added and changed agents, extensions, numbers and queues, and the changed span of the text.

@@ -9,7 +9,7 @@ use crate::outbound::campaign::ListScan;
 use crate::outbound::task::NewTask;
 use crate::time::TimeMs;
 
-/// Changes to tasks, campaigns and opt-outs. Decisions.
+/// Changes to tasks, campaigns and opt-outs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskChange {
     /// An agent takes the next task: the agent's phone rings, then the customer is dialled.
@@ -71,7 +71,8 @@ pub enum TaskChange {
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
-        /// Only a command or a DTMF digit dials. Without it, as in older logs, answering the phone does.
+        /// The customer is dialled only after a command or DTMF digit confirms it. If false, as in older logs, dialling
+        /// starts when the agent answers.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         confirm: bool,
     },
@@ -100,7 +101,7 @@ pub struct PacingPlan {
     pub after: Option<CallId>,
     /// Calls without a reserved agent.
     pub surplus: usize,
-    /// Agents for each of whom a call is placed.
+    /// Reserved agents; one call is placed for each.
     pub reserved: Vec<AgentId>,
 }
 

@@ -55,7 +55,8 @@ pub struct InboundMessage {
     pub cursor: Option<String>,
     /// The conversation to continue, if its account and address match.
     pub conversation: Option<InteractionId>,
-    /// Threading keys, per account and address. The first known one selects the conversation; all then lead to it.
+    /// Threading keys, scoped to the account and address. The first key that is already known selects the conversation,
+    /// and all of the keys then map to that conversation.
     pub thread: Vec<String>,
     /// The queue of a new conversation, instead of the account's.
     pub queue: Option<QueueName>,
@@ -112,7 +113,7 @@ pub enum SendResult {
 }
 
 impl SendResult {
-    /// The nearest result that a feature level knows.
+    /// Converts the result to the closest one that this feature level supports.
     #[must_use]
     pub fn at_level(self, level: u32) -> Self {
         match self {

@@ -16,7 +16,7 @@ pub struct ConversationIndex {
     pub lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
     /// Waiting chats by queue entry time. `lines` orders them by seniority instead, which survives a requeue.
     pub chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
-    /// Grouped by everything that their release depends on.
+    /// Deferred conversations, grouped by tenant, account and queue, which determine when they are released.
     pub deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
     /// Open conversations per account, excluding parked ones.
     pub open: BTreeMap<(TenantId, AccountId), usize>,
@@ -77,7 +77,7 @@ impl ConversationIndex {
     }
 }
 
-/// Input of the follow-up rules.
+/// Follow-up work that a command has queued for conversations.
 #[derive(Debug, Default)]
 pub struct PendingConversationWork {
     /// Conversations whose deadline, agent or configuration needs checking.

@@ -27,7 +27,7 @@ pub enum AliasKind {
     History = 9,
 }
 
-/// Hashing keeps keys short, and addresses out of them.
+/// Hashes the parts of a key, which keeps keys short and free of personal addresses.
 fn digest(parts: &[&str]) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -82,7 +82,8 @@ pub fn priority_outbox_prefix(tenant: &TenantId, account: &AccountId) -> Vec<u8>
     [vec![b'n'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
-/// The prefix of the unsent messages that must keep their order. A handset shows all texts as one thread.
+/// The key prefix of a group of unsent messages that must be sent in order. Text messages are grouped by address rather
+/// than by conversation, because a handset shows them all as one thread.
 pub fn ordering_prefix(row: &ConversationRow) -> Vec<u8> {
     let thread = match row.medium().threads_by_address() {
         true => row.party.address.clone(),

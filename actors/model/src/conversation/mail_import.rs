@@ -1,4 +1,5 @@
-//! Progress of the background IMAP passes. They run independently of the cursor, so that they never delay new mail.
+//! The progress of background passes over an IMAP mailbox's existing mail. They run independently of the cursor for new
+//! mail, so that they never delay it.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! Conversation state that outlives an agent session: the owner and the statistics bookkeeping.
+//! Conversation state that outlives an agent's session: who owns the conversation, and how it has been counted in the
+//! statistics.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationOwner {
     pub agent: AgentId,
-    /// The agent ID's ownership generation, so that a later owner of the ID inherits nothing.
+    /// The generation of the agent ID, so that a new agent who later reuses the ID does not inherit the conversation.
     #[serde(rename = "custody")]
     pub generation: u64,
 }

@@ -20,7 +20,7 @@ use crate::time::TimeMs;
 /// An open or closed conversation.
 pub fn conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<ConversationRow> {
     let open = || decode_row(&rows.get(Table::Conversation, &id.0.to_be_bytes())?);
-    // It may be reopened between the first two reads.
+    // Check the open table again, in case the conversation was reopened between the first two reads.
     open().or_else(|| closed_conversation(rows, id)).or_else(open)
 }
 
@@ -28,7 +28,8 @@ pub fn closed_conversation(rows: &(impl RowsRead + ?Sized), id: InteractionId) -
     decode_closed(rows, &rows.get(Table::ClosedConversation, &keys::closed_key(id))?)
 }
 
-/// A customer merge does not rewrite closed conversations.
+/// Decodes a closed conversation and resolves its customer id, because merging customers does not rewrite closed
+/// conversations.
 fn decode_closed(rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Option<ConversationRow> {
     let mut row: ConversationRow = decode_row(value)?;
     row.customer = row.customer.take().map(|id| canonical_id(rows, &row.tenant, id));

@@ -1,7 +1,8 @@
 //! Splits a plain-text reply into new text, signature and quotation.
 //!
-//! Surveys and opt-outs auto-close a message whose new text has no other content, so ambiguous lines count as new text.
-//! `apply` depends on the result: a change needs a feature level.
+//! A reply is closed automatically if its new text is only a survey score or an opt-out keyword. Ambiguous lines
+//! therefore count as new text, so that an agent sees them. `apply` depends on the result, so any change to these rules
+//! needs a new feature level.
 
 /// Mail clients wrap an attribution over at most this many lines.
 const ATTRIBUTION_LINES: usize = 3;
@@ -32,7 +33,7 @@ const CLOSINGS: &str = "regards|best regards|kind regards|warm regards|best|best
     mfg|vg|lg|danke|vielen dank|cordialement|saludos|谢谢|此致|敬礼|此致敬礼|祝好|顺祝商祺";
 /// The lower-case words of names and job titles.
 const PARTICLES: &str = "of|and|for|von|van|de|der|und";
-/// Words that make a capitalised line a request.
+/// Words that mark a line as a request rather than part of a signature, even if it is capitalised like a name.
 const REQUEST_WORDS: &str = "ps|please|pls|i|me|my|not|no|but|cancel|refund|urgent|help|call|\
     order|bitte|ich|nicht|aber|kündigung";
 const CHINESE_REQUESTS: &str = "请|我|不|没|未|退|取消|但|了|吗|坏|投诉";
@@ -140,7 +141,8 @@ fn next_is_quoted(lines: &[&str], skipped: usize) -> bool {
     next.is_some_and(|line| is_quoted(line))
 }
 
-/// A quotation without `>` runs to the last `[ref:…]` line, which ends each of our messages, or else to the end.
+/// The length in lines of a quotation that is not marked with `>`. It extends to the last `[ref:…]` line, which ends
+/// each of our messages, or else to the end of the text.
 fn unmarked_lines(lines: &[&str], heading: usize) -> usize {
     if next_is_quoted(lines, heading) {
         return heading;

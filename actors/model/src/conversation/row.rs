@@ -213,7 +213,8 @@ impl ConversationRow {
     }
 }
 
-/// The replicated state of a channel account. It outlives the account's configuration, so that a rollback resumes it.
+/// The replicated state of a channel account. It is kept when the account is removed from the site, so that a site
+/// rollback can resume where it left off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountRow {
     pub tenant: TenantId,

@@ -1,4 +1,5 @@
-//! The parts of concatenated inbound SMS. They are replicated, because the SMSC discards each once it is acknowledged.
+//! Reassembly state of concatenated inbound SMS. The parts are replicated, because the SMSC discards each part once we
+//! acknowledge it.
 
 use std::collections::BTreeMap;
 

@@ -39,8 +39,8 @@ pub struct EraseRequest {
     /// The encrypted hash key of the tombstones, if the cluster had none yet.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
-    /// The customer's addresses that another customer has too. Without an e-mail index, only a scan finds them.
-    /// With `original`, the list is complete: the restored customers do not change it.
+    /// The customer's addresses that are shared with another customer. Without an e-mail index, they can be found only
+    /// by a scan. If `original` is set, this list is final and is not recomputed from the restored customers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shared: SharedAddresses,
     /// Erases only the rows of `number` or `email` that are linked to no customer.
@@ -57,7 +57,8 @@ pub struct EraseRequest {
     pub original: Option<Box<OriginalErasure>>,
 }
 
-/// Data that an erasure does not cover. It stays on the receipt, so it has no number or address.
+/// Data that an erasure cannot remove, and that the operator must handle manually. It is kept on the erasure receipt,
+/// so it contains no number or address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ManualAction {
     /// The site file contains a number.
@@ -75,7 +76,7 @@ pub enum ManualAction {
     ArchiveBacklog,
 }
 
-/// The request that a restore reapplies.
+/// The original erasure request, when it is reapplied after a restore from backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginalErasure {
     /// Its ID in the former cluster.

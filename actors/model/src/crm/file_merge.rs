@@ -95,7 +95,7 @@ pub(super) fn column_values(built_in: Vec<(&'static str, String)>, fields: &Colu
     values
 }
 
-/// A short hash: there may be ten million customers with many columns.
+/// A 32-bit hash, kept short because one is stored per column for up to ten million customers.
 fn hash(text: &str) -> u64 {
     hash_u64(text.as_bytes()) >> 32
 }

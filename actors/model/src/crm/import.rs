@@ -51,7 +51,7 @@ impl ImportRow {
     /// Restarts the import. A CRM sync keeps the source version of its last completed run until the next one completes.
     #[must_use]
     pub fn restarted(self, now: TimeMs) -> Self {
-        // One undo then covers both attempts.
+        // A retry continues the same run, so that a single undo reverts both attempts.
         let is_retry = self.ended_at.is_none() && now.since(self.updated_at) < limits::IMPORT_RETRY_MS;
         Self {
             run: self.run.filter(|_| is_retry),

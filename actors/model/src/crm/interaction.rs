@@ -180,8 +180,8 @@ pub struct HistoricalContact {
 }
 
 impl HistoricalContact {
-    /// Set in the ids of on-site visits and imported contacts. The log never grows long enough for a minted id to have
-    /// it.
+    /// The bit that marks the ids of on-site visits and imported contacts. The log never grows long enough to set it in
+    /// a minted id.
     pub const IMPORTED_BIT: u64 = 1 << 63;
 
     /// Derives the id from the contact's external id, so that a re-import updates the same contact.

@@ -80,9 +80,9 @@ pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &Cu
     ids.filter_map(|id| read_merged(rows, tenant, &id)).collect()
 }
 
-/// Re-adds to an imported profile the numbers that `existing` gained through merges. A data source that still has both
-/// customers omits them from this row, and its row for the other customer is ignored, so they would otherwise identify
-/// no customer.
+/// Adds back to an imported profile the numbers that `existing` gained through merges. The data source may still list
+/// the merged customers separately. Its row for the target then lacks these numbers, and its row for the other customer
+/// is ignored, so the numbers would otherwise no longer identify anyone.
 pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), existing: &Customer, profile: &mut Profile) {
     let numbers = existing.profile.numbers.iter().copied();
     let dropped: Vec<E164> = numbers.filter(|number| !profile.numbers.contains(number)).collect();

@@ -14,8 +14,8 @@ use crate::ids::{ClientName, CustomerId, TenantId};
 use crate::ports::RowsRead;
 use crate::site::Site;
 
-/// The words, besides digits and punctuation, that may make up the name of a field with the customer's own address.
-/// They are stripped in this order.
+/// The words allowed in the name of a field that holds the customer's own e-mail address. A name qualifies if only
+/// digits and punctuation remain after these words are removed, in this order.
 const OWN_EMAIL_WORDS: &str = "alternative alternate secondary business customer personal courriel address adresse contact \
     primary private correo office other home email main mail work alt 电子 邮箱 邮件 地址 工作 个人 备用 客户 联系";
 

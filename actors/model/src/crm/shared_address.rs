@@ -1,5 +1,5 @@
-//! Numbers and e-mail addresses shared by several customers. Such an address is ambiguous in a row only if more than
-//! one of its owners could own that row.
+//! Phone numbers and e-mail addresses shared by several customers. A shared address is ambiguous in a row only if more
+//! than one of the customers who share it is visible to that row's client.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,8 @@ pub fn own_addresses(profile: &Profile) -> Vec<String> {
     numbers.chain(own_emails(profile)).collect()
 }
 
-/// The clients that know `customer` but no other owner of `address` among `candidates`; `None` if it is not shared.
+/// The clients for which `address` identifies `customer` unambiguously, because they can see this customer but none of
+/// the other `candidates` with that address. `None` if the address is not shared.
 pub fn unambiguous_clients(
     site: &Site,
     customer: &Customer,
@@ -64,7 +65,8 @@ pub fn shared_addresses(
 }
 
 impl DataSubject {
-    /// The subject of the rows with a number (E.164) or e-mail address that are linked to no customer.
+    /// A data subject that matches the rows with this number (E.164) or e-mail address that are not linked to any
+    /// customer.
     pub fn unlinked(address: &str, client: Option<ClientName>) -> Self {
         Self {
             shared: address.parse().ok().into_iter().collect(),

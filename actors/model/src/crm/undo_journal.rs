@@ -1,7 +1,7 @@
 //! The undo journal of imports, stored in [`Table::CustomerImport`].
 //!
-//! An entry refers to the overwritten version in the history instead of copying it, so deleting a customer or record
-//! leaves nothing to restore. Keys contain no personal data.
+//! An entry refers to the overwritten version in the history instead of copying it, so no restorable copy remains once
+//! a customer or record is deleted. Keys contain no personal data.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;

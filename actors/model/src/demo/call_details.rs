@@ -14,7 +14,7 @@ use crate::statistics::counters::StatsEvent;
 use crate::time::TimeMs;
 
 fn whole_call_leg(cdr: &CdrRow, role: LegRole, answered_at: Option<TimeMs>) -> LegRow {
-    // Like call ids, they are from log index 0. A call's second leg takes the upper half.
+    // Like synthetic call ids, leg ids use log index 0. Bit 15 distinguishes a call's second leg from its first.
     let id = LegId(cdr.call.0 | (u64::from(!cdr.legs.is_empty()) << 15));
     LegRow {
         desired: DesiredLegState::End(cdr.cause),
@@ -26,7 +26,8 @@ fn whole_call_leg(cdr: &CdrRow, role: LegRole, answered_at: Option<TimeMs>) -> L
 }
 
 impl SyntheticCall {
-    /// Turns its CDR into that of a campaign call, which is answered if it has talk time.
+    /// Converts this call's CDR into that of an outbound campaign call. The call counts as answered if it has talk
+    /// time.
     pub fn make_outbound(&self, cdr: &mut CdrRow, queue: &QueueName, task: CallTask) {
         let (connected, talk_ms) = (self.talk_ms > 0, u64::from(self.talk_ms));
         (cdr.disposition, cdr.cause) = match connected {

@@ -1,7 +1,7 @@
-//! Synthetic history for the demo.
+//! Synthetic call history for the demo.
 //!
-//! Its calls take their ids from log index 0, which no entry has. They therefore sort before all real CDRs, as
-//! searches by time require, and their id marks them as synthetic.
+//! Synthetic calls get ids minted from log index 0, which no real entry uses. They therefore sort before all real CDRs,
+//! as searches by time require, and can be recognised by their id.
 
 mod call_details;
 
@@ -32,7 +32,7 @@ impl CdrRow {
     }
 }
 
-/// One commit of history, usually a day.
+/// The synthetic history loaded by one command, usually one day's worth.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticDay {
     pub queue: QueueName,
@@ -48,7 +48,7 @@ pub struct SyntheticDay {
     /// Finished campaign leads.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub leads: Vec<SyntheticLead>,
-    /// Agent states, with ids from log index 0 that rise with their end.
+    /// Agent state spans. Their ids are minted from log index 0, and increase with the end time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub states: Vec<AgentSpanRow>,
     /// Statistics without CDRs: chats and pause reasons.
@@ -73,7 +73,7 @@ pub struct SyntheticCall {
     pub is_satisfied: Option<bool>,
     /// It counts against FCR.
     pub is_repeat: bool,
-    /// The canary that it reached, and whether the caller hangs up in its candidate.
+    /// The IVR canary that the call reached, and whether the caller hangs up in its candidate version.
     pub canary: Option<(String, bool)>,
     /// The scenario, if it is a training call.
     pub training: Option<String>,
@@ -104,7 +104,7 @@ pub struct SyntheticDetails {
     pub ivr: Option<IvrSession>,
 }
 
-/// A finished lead. An attempt's CDR is that of the day's call with its number and time.
+/// A finished lead. Each attempt is linked to the CDR of the day's call that has the same number and time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticLead {
     pub campaign: CampaignName,

@@ -16,7 +16,7 @@ pub enum TrunkRank {
     Dialled,
     /// It carries the caller's external calls, with the positions of the route and of the trunk in it.
     Outbound(usize, usize),
-    /// It has no route, or only those of other extensions.
+    /// The trunk is on no route, or only on routes for other extensions.
     Other,
     /// Its routes lead only to the extensions of another PBX.
     Tie,
@@ -37,7 +37,8 @@ impl Site {
         let mut routes = self.routes.iter().filter(uses).peekable();
         let is_tie = routes.peek().is_some() && routes.all(is_internal);
         if let Some(route) = self.emergency_route(caller, dialled, number).filter(uses) {
-            // The prefix 1 may be meant for 112, unless the far end relies on us for external calls.
+            // A route with the prefix 1 may be intended to cover 112, so trust it, unless the PBX at the far end relies
+            // on us for its external calls.
             let is_downstream = self.trunks.get(trunk).is_some_and(|spec| spec.may_dial_out);
             if !is_tie || (route.is_plain() && !is_downstream) {
                 return TrunkRank::Dialled;

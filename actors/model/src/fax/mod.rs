@@ -1,4 +1,5 @@
-//! Fax termination. A fax is a conversation whose first message has the document; outbound ones wait in its outbox.
+//! Sending and receiving faxes. A fax is stored as a conversation whose first message holds the document. Outbound
+//! faxes wait in the conversation outbox.
 
 mod stages;
 

@@ -1,8 +1,8 @@
 //! The string type behind names such as extensions, queues and tenants.
 //!
 //! Most tables are ordered by name, and each command searches them many times. A name's first bytes are therefore
-//! stored inline beside the pointer, which decides nearly all comparisons without a dereference. The order is that of
-//! `str`.
+//! stored inline next to the pointer, so that nearly all comparisons finish without a dereference. Names sort in the
+//! same order as `str`.
 
 use std::cmp::Ordering;
 use std::fmt;

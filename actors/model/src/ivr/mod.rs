@@ -1,6 +1,6 @@
 //! IVR: menus and flows, prompts, text-to-speech and DTMF input.
 
-// It depends on call types, which are not available to API clients.
+// This module depends on call types, which are not available to API clients.
 pub mod announcement;
 pub mod feature_code_result;
 pub mod flow;

@@ -163,7 +163,8 @@ impl<'t> RuleSet<'t> {
             Some((head, text)) => (head.trim(), text),
             None => ("", rule),
         };
-        // ICU uses `#` patterns for numbers that it prints as digits, which exceed any number spoken here.
+        // Skip rules with `#` patterns. ICU uses them to print very large numbers as digits, and we never speak numbers
+        // that large.
         if text.contains('#') {
             return Ok(());
         }

@@ -1,5 +1,5 @@
-//! The feature level of every stored variant, and of fields from level 3 on. A test compares these lists with the
-//! recorded listings, so nothing can be added to a sealed level.
+//! The feature level that introduced each stored enum variant and, from level 3 on, each field. A test compares these
+//! lists with the schema recorded for each level, so that nothing can be added to a sealed level.
 //!
 //! Types, fields and variants appear under their stored (serde) names, which are frozen and may differ from the Rust
 //! names.

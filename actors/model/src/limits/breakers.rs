@@ -7,7 +7,8 @@ pub const BREAKER_FAILURES: usize = 3;
 /// Failed items that a breaker tracks; the oldest is dropped.
 pub const BREAKER_STREAK: usize = 32;
 
-/// Consecutive identical callee results that open a breaker. If 70% of a list is dead, one call in 4,000 ends such a run.
+/// Consecutive identical callee failures that open a breaker. Even if 70% of a list's numbers are dead, only about one
+/// call in 4,000 completes such a run by chance.
 pub const IDENTICAL_RESULTS: usize = 20;
 
 /// Consecutive ring timeouts that open a breaker. Higher, because no answer is the normal result on many lists.
@@ -25,7 +26,8 @@ pub const TRIAL_BACKOFF: Backoff = Backoff::from_secs(2, 300);
 /// The delay before a probe, by the number of failed probes.
 pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(2, 30);
 
-/// A probe may ring an agent, so a long outage stretches the delay to a tenth of its age, up to this, ms.
+/// The maximum delay between probes, ms. A probe may ring an agent, so during a long outage the delay grows to a tenth
+/// of the outage's duration.
 pub const PROBE_DELAY_MAX_MS: u64 = 300_000;
 
 /// A probe without a result is followed by another after this time, ms.
@@ -66,7 +68,7 @@ pub const REFUND_BACKOFF: Backoff = Backoff::from_secs(1, 30);
 /// consume an attempt.
 pub const ISOLATED_FAILURE_REFUNDS_MAX: u32 = 20;
 
-/// Further failures that cost an item an attempt once the trunk has accepted other calls.
+/// How many more failures, after the trunk has accepted other calls, make an item lose an attempt.
 pub const STRIKES: u32 = 2;
 
 /// Replaces [`STRIKES`] if the breaker has opened since the item first failed: the carrier may be flapping.

@@ -18,7 +18,8 @@ pub const LEADS_PER_CAMPAIGN: u64 = 10_000_000;
 /// Lists of one campaign, which are held in memory: a daily file for over two years.
 pub const LISTS_PER_CAMPAIGN: usize = 1_000;
 
-/// Columns of a list, whose headings are written with each of its dials. An import with more is refused.
+/// Maximum columns of a lead list; an import with more is refused. The headings are stored in the list's row, which is
+/// rewritten on every dial.
 pub const LIST_COLUMNS: usize = 300;
 
 /// Bytes of a lead's texts; a larger row is rejected.
@@ -36,7 +37,7 @@ pub const LEAD_MEMBERSHIPS: usize = 7;
 /// Minimum interval between two renewals of a finished lead's suppression.
 pub const LEAD_RENEWAL_MS: u64 = 30 * 86_400_000;
 
-/// A number's newest tasks, in all campaigns, among which an import looks for the same lead.
+/// How many of a number's newest tasks, across all campaigns, an import searches for a duplicate of a lead.
 pub const LEAD_HISTORY: usize = 500;
 
 /// Leads per step of a recycle, expiry or deletion: few enough not to stall call control.
@@ -81,8 +82,9 @@ pub const ATTEMPTS_PER_WEEK_MAX: u64 = 100;
 /// The days of a compliance period, over which the abandon limit holds.
 pub const COMPLIANCE_DAYS: u32 = 30;
 
-/// No surplus call starts this close to the end of a period, ms: longer than a call can ring and clear. It could be
-/// abandoned in the next period, which has no abandon budget yet.
+/// No call without a reserved agent is started this close to the end of a compliance period, ms. This is longer than a
+/// call can take to ring and clear. A later call could be abandoned in the next period, which has no abandon budget
+/// yet.
 pub const PERIOD_GUARD_MS: u64 = 120_000;
 
 /// A callee hears an agent or the abandon message within this time of answering, ms.
@@ -91,13 +93,14 @@ pub const ABANDON_MS: u64 = 2_000;
 /// How long a callee waits for an agent, ms. The rest of [`ABANDON_MS`] is left for two commits.
 pub const CONNECT_MS: u64 = 1_700;
 
-/// An agent is not rung with less of that time left, ms.
+/// An agent is not rung if less than this remains of the callee's wait, ms.
 pub const CONNECT_REMAINING_MIN_MS: u64 = 200;
 
 /// A callee is treated as a person if AMD has no result in this time, as after a failover, ms.
 pub const AMD_TIMEOUT_MS: u64 = 5_000;
 
-/// The pause by which AMD recognises a person, plus jitter, ms. It counts towards the wait for an agent.
+/// The pause after a greeting by which AMD recognises a person, plus an allowance for jitter, ms. It counts towards the
+/// callee's wait for an agent.
 pub const AMD_PAUSE_MS: u64 = 750;
 
 /// An answering machine with a longer greeting gets no message, ms.
@@ -106,10 +109,12 @@ pub const AMD_GREETING_MS: u64 = 60_000;
 /// How much unused time an agentless campaign may catch up on in one round, ms.
 pub const AGENTLESS_BURST_MS: u64 = 900;
 
-/// A campaign's messages in an outbox, which bounds the burst after an outage. Further tasks stay on the list.
+/// Maximum messages that a campaign may have in an outbox, which bounds the burst after an outage. Further tasks stay
+/// on the call list.
 pub const CAMPAIGN_BACKLOG: u64 = 20;
 
-/// Its deferred messages, which count separately. The limit leaves room in the outbox for replies.
+/// Maximum deferred messages per campaign, which are counted separately from its backlog. The limit leaves room in the
+/// outbox for replies.
 pub const CAMPAIGN_DEFERRED: u64 = 10_000;
 
 /// A queued message that a pause or the calling hours hold back is checked again after this time, ms.

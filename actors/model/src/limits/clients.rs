@@ -1,6 +1,6 @@
 //! Limits of client retention and quotas.
 
-/// Clients with a backlog that one retention tick works on, so that call control does not wait.
+/// Maximum clients whose retention backlog is processed in one tick, so that call control is not delayed.
 pub const CLIENT_SWEEPS_PER_TICK: usize = 4;
 
 /// The share of a storage quota, in percent, from which an alarm is raised.

@@ -1,10 +1,10 @@
 //! Limits of conversations. Input beyond a size limit is rejected, never truncated.
 
-/// The text of a message, and its HTML. Both fit into one log entry.
+/// Maximum size of a message's text, and separately of its HTML. Together they fit into one log entry.
 pub const BODY_BYTES: usize = 256 << 10;
-/// The channel-specific metadata of a message.
+/// Maximum size of a message's channel-specific metadata.
 pub const HEADERS_BYTES: usize = 32 << 10;
-/// An address, name, subject, file name or external id. Most of these are held in memory.
+/// Maximum length of an address, name, subject, file name or external id. Most of these are held in memory.
 pub const LABEL_BYTES: usize = 1 << 10;
 /// Threading keys or provider ids of a message; each is an index row.
 pub const THREAD_KEYS: usize = 255;
@@ -12,19 +12,19 @@ pub const THREAD_KEYS: usize = 255;
 pub const MAIL_RECIPIENTS: usize = 50;
 /// The latest messages that are searched for a conversation's participants.
 pub const PARTICIPANT_MESSAGES: usize = 200;
-/// The conversations that an inbound e-mail may name and is checked against.
+/// Maximum conversations referenced by an inbound e-mail that are checked as candidates for threading.
 pub const THREAD_CANDIDATES: usize = 8;
-/// Our unanswered texts that are copied into the conversation of a late SMS reply.
+/// Maximum unanswered outbound texts that are copied, as context, into the conversation that a late SMS reply opens.
 pub const SMS_CONTEXT_MESSAGES: usize = 3;
 /// Older texts are not copied, since the number may have been reassigned.
 pub const SMS_CONTEXT_MS: u64 = 30 * super::DAY_MS;
 /// Attachments of a message.
 pub const ATTACHMENTS: usize = 50;
-/// The attachments of a message together. An upload or download holds one in memory.
+/// Maximum total size of a message's attachments. An upload or download holds a whole attachment in memory.
 pub const ATTACHMENT_BYTES: usize = 32 << 20;
-/// The attachments of a conversation, which one entry must be able to delete.
+/// Maximum total size of a conversation's attachments. One log entry must be able to delete them all.
 pub const CONVERSATION_BYTES: u64 = 256 << 20;
-/// Attachment data per command at level 2, so that a call's commit never waits behind a large one.
+/// Attachment bytes per command at feature level 2, so that a call's commit never waits behind a large command.
 pub const UPLOAD_BYTES: usize = 128 << 10;
 /// Attachment data per row, which bounds the memory of a page in a table scan.
 pub const CHUNK_BYTES: usize = 16 << 10;
@@ -43,7 +43,7 @@ pub const SNOOZE_MS_MAX: u64 = 366 * super::DAY_MS;
 pub const MERGED_MESSAGES: u32 = 200;
 /// Conversations that can be merged into one, whose row lists them.
 pub const MERGED_CONVERSATIONS: usize = 50;
-/// Conversations beyond [`OPEN_CONVERSATIONS`] that replies may reopen.
+/// How many conversations replies may reopen after an account has reached [`OPEN_CONVERSATIONS`].
 pub const REOPENED_CONVERSATIONS: usize = 2_000;
 /// Open conversations at which a mailbox's existing mail stops being queued, which leaves room for new mail.
 pub const BACKLOG_CONVERSATIONS: usize = OPEN_CONVERSATIONS / 2;
@@ -59,9 +59,9 @@ pub const CONVERSATION_BATCH_MS: u64 = 20;
 pub const REOFFER_MS: u64 = 30_000;
 /// A bare digit counts as the answer to a survey for a week.
 pub const SURVEY_ANSWER_MS: u64 = 7 * super::DAY_MS;
-/// An agent's capacity for one channel.
+/// The highest capacity that an agent can have for one channel.
 pub const CAPACITY_MAX: u16 = 100;
-/// Characters of an outbound SMS, as at Twilio. Every part is billed.
+/// Maximum characters of an outbound SMS, matching Twilio's limit. Every part is billed.
 pub const SMS_CHARACTERS: usize = 1_600;
 /// The longest `short_message`. A longer part is stored as a text of its own.
 pub const SMS_PART_BYTES: usize = 255;
@@ -71,5 +71,5 @@ pub const SMS_REASSEMBLIES: usize = 2_000;
 pub const SMS_REASSEMBLY_MS: u64 = 300_000;
 /// How long the redelivery of a part is recognised.
 pub const SMS_REDELIVERY_MS: u64 = 1_800_000;
-/// The latest messages that are searched for a text from a number on the DNC list.
+/// How many of the latest messages are searched for an inbound text from a number that is on the DNC list.
 pub const SMS_CONSENT_MESSAGES: usize = 50;

@@ -57,7 +57,8 @@ pub const CASE_SUBJECT_BYTES: usize = 256;
 /// Total size of a case's notes. A further note is rejected, so that none is lost to eviction.
 pub const CASE_NOTES_BYTES: usize = 32_768;
 
-/// Calls linked to a case. The second oldest is evicted, since the first shows how the case began.
+/// Maximum calls linked to a case. At the limit the second oldest is evicted, because the oldest is the call that
+/// opened the case.
 pub const CASE_CALLS: usize = 50;
 
 /// Cases processed per command because they are due or their owner was removed; the rest follow with the next tick.

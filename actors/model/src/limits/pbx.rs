@@ -45,7 +45,8 @@ pub const FOLLOW_ME_DELAY_MS_MAX: u64 = 60_000;
 /// The Follow Me ring time, ms. A mobile needs several seconds to start ringing.
 pub const FOLLOW_ME_RING_MS: std::ops::RangeInclusive<u64> = 5_000..=120_000;
 
-/// An answer that is not confirmed by then is voicemail, and is disconnected, ms.
+/// How long an external phone has to confirm after answering, ms. Without confirmation, it is assumed to be voicemail
+/// and is disconnected.
 pub const CONFIRM_ANSWER_MS: u64 = 15_000;
 
 /// Default inter-digit timeout of direct dial, ms.

@@ -15,7 +15,8 @@ pub struct KeyedRequest {
     pub key: [u8; 16],
     /// A keyed hash of the method, target and body.
     pub fingerprint: [u8; 16],
-    /// Random. A retry must adopt it from the row, which proves that it has read the checkpoint.
+    /// A random id for this execution. A retry must copy it from the stored row, which proves that the retry has read
+    /// the checkpoint.
     pub execution: u64,
 }
 
@@ -28,7 +29,7 @@ pub struct SealedPayload {
     pub is_personal: bool,
 }
 
-/// Marks a command as a step of a request, which is applied at most once.
+/// Marks a command as one step of an idempotent request. Each step is applied at most once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyedStep {
     pub request: KeyedRequest,

@@ -1,4 +1,5 @@
-//! Job rows: the attempts, claims and dead letters of work that leaves the cluster.
+//! Job rows, which track the attempts, claims and dead letters of background work such as webhook, CRM and e-mail
+//! delivery.
 //!
 //! Pending work stays in its source, such as the event log. A job that succeeds on its first attempt needs no row.
 
@@ -16,7 +17,7 @@ use crate::site::{Site, WebhookSpec};
 use crate::time::TimeMs;
 use crate::voicemail::mailbox::VoicemailRow;
 
-/// Jobs that one log entry changes in a queue, so that it delays no call.
+/// Maximum jobs that one log entry changes in a queue, so that call control is not delayed.
 pub const JOB_BATCH: usize = 200;
 /// The target of voicemail and fax e-mail.
 pub const MAIL_TARGET: &str = "mail";
@@ -128,7 +129,8 @@ impl fmt::Display for QueueId {
     }
 }
 
-/// A reference to one piece of work. It has no content, so erasure and retention apply to every attempt.
+/// A reference to one piece of work. It holds no copy of the content, so every attempt reflects any erasure or
+/// retention since the last one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
     /// Unique within its queue. Older jobs sort first.
@@ -152,7 +154,8 @@ impl Job {
         Self { partition: Some(partition), ..self }
     }
 
-    /// The delivery of an event. Its partition has few bits, because the entity may identify a person.
+    /// The job that delivers an event. Its partition is only a 16-bit hash of the event's entity, because the entity
+    /// may identify a person.
     pub fn for_event((index, part): (u64, u32), event: &EventRow) -> Self {
         let [high, low, ..] = *blake3::hash(event.entity.as_bytes()).as_bytes();
         Self::new(format!("{index:012x}.{part:05x}"), "").in_partition(u16::from_be_bytes([high, low]).into())

@@ -9,9 +9,9 @@ use strowger_types::named_enum;
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The code of a channel account that cannot send or receive.
+/// The alarm code for a channel account that cannot send or receive.
 pub const CONNECTOR_DOWN: &str = "SW0810";
-/// The code of a node whose media threads are near their CPU limit.
+/// The alarm code for a node whose media threads are near their CPU limit.
 pub const MEDIA_CPU: &str = "SW0725";
 /// The alarm key that throttles campaign calls. Older logs use a different key, so they replay unchanged.
 pub const MEDIA_CPU_KEY: &str = "media CPU";

@@ -1,7 +1,7 @@
 //! The quarantine: commands and deadlines that panicked in `apply`, with their backoff.
 //!
-//! There is one row per kind, which bounds the table. Rows hold neither arguments nor panic messages: those may contain
-//! personal data, and messages differ between builds.
+//! There is one row per kind of command or deadline, which bounds the table's size. Rows store neither arguments nor
+//! panic messages, because both may contain personal data, and messages differ between builds.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Data of extensions, agents and other objects that a site change removed. It is out of use, so that
-//! the next owner of a name inherits nothing, and a rollback restores it.
+//! Retains the data of extensions, agents and other objects that a site change removed. The data is moved out of the
+//! live tables, so that a new object with the same name inherits nothing, and a site rollback can restore it.
 
 use serde::{Deserialize, Serialize};
 

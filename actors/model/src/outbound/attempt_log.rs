@@ -1,7 +1,8 @@
-//! The recent attempts on each number and customer, for the daily and weekly caps. They are stored apart from the
+//! The recent attempts on each number and customer, for the daily and weekly caps. They are stored separately from the
 //! tasks, so that deleting and reloading a list does not reset a cap.
 //!
-//! A key is a week and a hash. A week's rows expire together, and any window lies within two weeks.
+//! Each key consists of a week number and a hash of the number or customer. A week's rows therefore expire together,
+//! and checking a cap reads at most two weeks.
 
 use serde::{Deserialize, Serialize};
 

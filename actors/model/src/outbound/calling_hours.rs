@@ -11,7 +11,8 @@ use crate::pbx::business_hours::{DAY_MIN, Day, HoursSpec};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
-/// The search for an opening takes a step per closed day or span. A task is checked again where it ends.
+/// Maximum steps in the search for the next opening time; each step skips one closed day or span. If the search stops
+/// early, the task is checked again at the time that it reached.
 const SEARCH_STEPS_MAX: usize = 8;
 
 /// POSIX TZ rules, each with its E.164 prefixes, separated by spaces. A prefix that spans zones occurs in each of them.

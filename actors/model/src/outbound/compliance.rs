@@ -1,7 +1,8 @@
 //! The abandon limit of a predictive campaign, and the daily counts behind its compliance report.
 //!
-//! A surplus call is one without a reserved agent. It is admitted only if the limit would hold even if it and all other
-//! surplus calls were answered and abandoned. The bound assumes nothing about agents, callees or nodes.
+//! A surplus call is one that is dialled without a reserved agent. It is allowed only if the campaign would stay within
+//! its limit even if this call and all other live surplus calls were answered and abandoned. The limit therefore holds
+//! however agents, callees or nodes behave.
 
 use std::collections::BTreeSet;
 use std::ops::AddAssign;
@@ -71,7 +72,8 @@ impl DialerState {
         (self.answered, self.abandoned)
     }
 
-    /// How many more surplus calls the limit admits on `day`, if `unconfirmed` answers turn out to be machines.
+    /// How many more surplus calls the abandon limit allows on `day`, assuming that the `unconfirmed` answered calls
+    /// turn out to be answering machines.
     pub fn abandon_budget(&self, limit_percent: u32, day: u32, unconfirmed: u64) -> u64 {
         let (answered, abandoned) = self.counts_on(day);
         // An agent may still mark a machine during wrap-up, so those answers earn no budget yet.

@@ -8,7 +8,7 @@ const PHRASES: &str = "dnc dncl dncc dncw qdnc dnd dnclist donotcall donotcallag
     donotdial donotring donotdisturb dontcall dontcontact nevercall stopcalling nomorecalls optout optedout optouts \
     unsubscribe unsubscribed blacklist blacklisted nichtanrufen nichtmehranrufen anrufsperre robinsonliste sperrliste \
     werbesperre nepasappeler nollamar 勿扰 禁止外呼 黑名单 请勿来电 免打扰";
-/// These count only as a whole name.
+/// Names that mean do-not-call only if they are the entire outcome name.
 const WHOLE_NAMES: &str = "never nocalls stop remove suppress suppressed tps ctps robinson gesperrt";
 /// Words before a phrase that negate it or name another channel.
 const NEGATIONS: &str = "no not non kein email mail sms fax newsletter";
@@ -17,7 +17,8 @@ const QUALIFIERS: &str = "before after until till between during on at in this n
     checked scrubbed clear cleared vor nach email mail sms fax newsletter";
 
 impl CampaignSpec {
-    /// [`Self::retry_after`], where an outcome or group with a DNC name and no rule of its own means `never`.
+    /// Like [`Self::retry_after`], but an outcome or group whose name means do-not-call yields `never`, unless it has
+    /// its own rule.
     pub fn retry_or_dnc(&self, outcome: &str) -> Option<Retry> {
         let mut name = outcome;
         loop {

@@ -1,4 +1,5 @@
-//! Lead matching by client ID. Files from different sources reuse IDs, so an ID needs corroboration.
+//! Matches leads by the client's own ID. Files from different sources may reuse IDs, so a matching ID counts only if
+//! the name, number or list agrees too.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,7 @@ use crate::outbound::lead::Lead;
 use crate::outbound::personalisation::stable_hash;
 use crate::outbound::task::Task;
 
-/// What the IDs and names of two leads imply.
+/// Whether two leads are the same person, judging by their IDs and names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IdMatch {
     Different,

@@ -1,8 +1,9 @@
-//! Lead lists. A list is a small row in memory; its leads are tasks on disk.
+//! Lead lists. A list is a small row held in memory, and its leads are tasks stored on disk.
 //!
-//! Waiting leads are indexed by **partition**: a list has one for each set of calling hours, and separate ones for
-//! priority leads. The row holds each partition's first lead, so the dialler never seeks over the tombstones of dialled
-//! leads, and skips a paused list or a closed time zone without touching its leads.
+//! Waiting leads are indexed by **partition**: a list has one partition for each set of calling hours, and separate
+//! ones for priority leads. The list's row stores the first lead of each partition. The dialler therefore never scans
+//! the tombstones of leads that were already dialled, and can skip a paused list or a closed time zone without reading
+//! its leads.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! A lead on several lists has one call history, and a row per list. The task's own fields hold the row of the list that
-//! dials it; the other rows are its memberships.
+//! Leads that are on several lists. Such a lead has a single call history, but separate file data for each list. The
+//! task's own fields hold the data for the list that currently dials it, and each `Membership` holds the data for one
+//! other list.
 
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +50,8 @@ impl Task {
         })
     }
 
-    /// The lead with its row on `list` as the current one. It is unchanged without such a membership.
+    /// Returns the lead with its data for `list` swapped into the task's own fields. The lead is unchanged if it has no
+    /// membership in that list.
     #[must_use]
     pub fn on_list(mut self, list: Option<ListId>) -> Self {
         let Some(index) = self.lead.memberships.iter().position(|membership| Some(membership.list) == list) else {

@@ -6,7 +6,8 @@ use crate::outbound::dial_result::DialResult;
 use crate::outbound::task::Task;
 use crate::site::{CampaignSpec, Retry};
 
-/// A busy callee is at the phone, so an early retry has the best chance.
+/// The default retry delay after a busy signal. It is short, because a busy callee is near the phone and likely to
+/// answer soon.
 const BUSY_DELAY_MS: u64 = 15 * 60_000;
 
 impl CampaignSpec {

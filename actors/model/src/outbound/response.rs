@@ -1,7 +1,7 @@
 //! Task responses and their totals per campaign: survey answers, conversions and message delivery.
 //!
-//! The totals change only by the difference between two versions of a task, so a corrected outcome or answer counts
-//! once. They hold no free-form answers, and outlive retention and erasure.
+//! When a task changes, its old contribution to the totals is replaced with the new one, so a corrected outcome or
+//! answer is counted only once. The totals contain no free-form answers, and are unaffected by retention and erasure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +52,8 @@ pub struct TaskResponse {
     pub answers: Variables,
     /// How far the respondent got.
     pub survey: Option<SurveyStatus>,
-    /// The cells that a complete response counts in. A free answer counts in `question=`.
+    /// The survey cells (`question=answer`) in which a complete response is counted. A free-form answer is counted
+    /// under `question=`.
     pub cells: BTreeSet<String>,
     pub message: Option<TaskMessage>,
 }
@@ -154,7 +155,8 @@ pub fn is_in_cell(values: &Variables, cell: &str) -> bool {
 }
 
 impl ContentSpec {
-    /// Fixes the variant of a task whose attempt begins, and checks a new outcome or answer for a conversion.
+    /// Assigns the task's A/B variant when an attempt begins, and checks whether a new outcome or answer is a
+    /// conversion.
     pub fn score_task(&self, before: &Task, task: &mut Task) {
         let is_sent = before.response.message.is_none() && task.response.message.is_some();
         if is_sent || task.attempts.len() > before.attempts.len() {

@@ -373,8 +373,8 @@ impl Task {
         Some(())
     }
 
-    /// True if the previous call to this call's number got an `invalid_number` that was attributed to an outage. A
-    /// second one is final, or a list of dead numbers would be retried indefinitely.
+    /// True if the previous call to the same number got an `invalid_number` result that was attributed to an outage. A
+    /// second such result is final, because a list of dead numbers would otherwise be retried indefinitely.
     pub fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
         let mut attempts = self.attempts.iter().rev().skip_while(|attempt| attempt.call != call);
         let number = attempts.next().map(|attempt| attempt.number);

@@ -7,9 +7,9 @@ use crate::site::Site;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlfToggle {
     Dnd,
-    /// An agent is signed in there.
+    /// An agent is signed in at the extension.
     SignedIn,
-    /// That agent is Not ready.
+    /// The agent at the extension is in the Not Ready state.
     NotReady,
 }
 

@@ -20,7 +20,7 @@ impl Cause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockRow {
     pub tenant: TenantId,
-    /// The callers that it rejects.
+    /// The caller pattern to reject: a number, a prefix followed by `*`, or [`ANONYMOUS`].
     pub pattern: String,
     pub reason: Option<String>,
     pub added_by: String,
@@ -47,7 +47,7 @@ pub fn patterns_of(site: &Site, from: &Caller) -> Vec<String> {
         let prefixes = (1..=number.len()).rev().filter_map(|end| number.get(..end));
         patterns.extend(prefixes.map(|prefix| format!("{prefix}*")));
     }
-    // Carriers also send "unknown", "restricted" or zeros.
+    // Carriers also signal a withheld number as "unknown", "restricted" or all zeros.
     if from.hidden || !from.number.contains(|digit| matches!(digit, '1'..='9')) {
         patterns.push(ANONYMOUS.to_owned());
     }

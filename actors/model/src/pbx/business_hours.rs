@@ -32,7 +32,8 @@ pub struct Day {
     pub day: i8,
 }
 
-/// Business hours as configured in the site. `apply` never reads the schedule itself.
+/// Business hours as configured in the site. The state machine never reads this schedule, only the [`OpenTimes`]
+/// precomputed from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoursSpec {
     /// IANA time zone name.
@@ -52,7 +53,7 @@ pub struct NightModeSpec {
     pub code: String,
     /// The extensions that may dial it.
     pub extensions: std::collections::BTreeSet<Extension>,
-    /// Night mode outlasts scheduled changes.
+    /// Night mode stays on across scheduled opening and closing times.
     pub is_sticky: bool,
 }
 
@@ -92,12 +93,13 @@ pub struct HoursRow {
     pub closed: ClosedTime,
 }
 
-/// A running total of closed time. [`OpenTimes`] keeps neither past days nor overrides.
+/// A running total of the time spent closed. It cannot be derived from [`OpenTimes`], which holds neither past days nor
+/// overrides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClosedTime {
     /// The sum of the completed closures.
     pub completed_ms: u64,
-    /// The start of the current one.
+    /// The start of the current closure, if any.
     pub since: Option<TimeMs>,
 }
 

@@ -22,8 +22,8 @@ impl Cause {
 }
 
 impl CallRow {
-    /// Stores the outcome of a REFER on a room leg for its NOTIFY. A room accepts any number of them, so the oldest
-    /// entry without talk time is evicted.
+    /// Stores the outcome of a REFER from a conference room participant, so that it can be reported in a NOTIFY. A room
+    /// accepts any number of REFERs, so a full list evicts its oldest entry that has no handling period.
     pub fn record_room_refer(&mut self, transfer: Transfer) {
         if self.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
             && let Some(oldest) = self.transfers.iter().position(|transfer| transfer.period.is_none())

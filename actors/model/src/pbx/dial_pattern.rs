@@ -67,7 +67,7 @@ impl DialPattern {
         digits.next().is_none()
     }
 
-    /// The length of its numbers, if it is a range such as `2XXX` or `[23]XX`.
+    /// The length of the matching numbers, if the pattern is a number range such as `2XXX` or `[23]XX`.
     pub fn range_digits(&self) -> Option<usize> {
         // Odd parts are the contents of digit classes.
         let parts = self.0.split(['[', ']']).enumerate();

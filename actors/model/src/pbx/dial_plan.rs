@@ -54,7 +54,8 @@ pub enum FeatureCode {
     Pickup(Option<Extension>),
     /// Calls this extension with auto-answer.
     Intercom(Extension),
-    /// The number of a paging group. Like a code, it cannot be reached by transfer or forwarding, or from a trunk.
+    /// The number of a paging group. Like a feature code, it cannot be reached by transfer or forwarding, or from a
+    /// trunk.
     Page(String),
     /// Toggles the night mode of these business hours.
     NightMode(HoursName),
@@ -209,10 +210,10 @@ pub fn is_public(site: &Site, to: &str) -> bool {
 }
 
 /// The emergency number that `to` reaches, either bare or after an outside-line, national or international prefix. It
-/// overrides anything in the site with the same number, except a site number that is configured to take emergency calls
-/// and is open. Without a usable trunk, it is routed like any other number.
+/// takes precedence over any extension or number in the site, except a site number that is configured to take emergency
+/// calls and is open. Returns `None` if no trunk is usable, so that `to` is routed like any other number.
 ///
-/// The caller's own trunk is not usable, since its far end routed the call here.
+/// The trunk on which the call arrived is not usable, since its far end routed the call to us.
 fn emergency(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, to: &str) -> Option<String> {
     if !can_dial_out(site, from) {
         return None;
@@ -280,12 +281,13 @@ fn to_number(
     }
 }
 
-/// The unrestricted route for `to`, and the number sent to its trunks.
+/// The first route for `to` that is not restricted to particular extensions, and the rewritten number to send to its
+/// trunks.
 pub fn outbound_route<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
     outbound_route_for(site, None, to)
 }
 
-/// As [`outbound_route`], including the routes of this extension.
+/// Like [`outbound_route`], but also considers routes that are restricted to the extension `by`.
 pub fn outbound_route_for<'s>(site: &'s Site, by: Option<&Extension>, to: &str) -> Option<(&'s RouteSpec, String)> {
     let rule = site.route_for(by, to)?;
     Some((rule, rule.rewrite(to)?))

@@ -27,7 +27,7 @@ pub struct FollowMe {
 /// A change of [`FollowMe`]; `None` leaves a setting as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowMeChange {
-    /// Without it, new numbers turn Follow Me on, and an empty list turns it off.
+    /// If `None`, setting a non-empty list of numbers turns Follow Me on, and setting an empty list turns it off.
     pub enabled: Option<bool>,
     /// Replaces the list.
     pub numbers: Option<Vec<String>>,
@@ -38,7 +38,7 @@ pub struct FollowMeChange {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FollowMeError {
-    /// It would be on with an empty list.
+    /// Follow Me would be enabled without any numbers.
     #[error("Follow Me has no numbers: set one before turning it on")]
     NoNumbers,
     #[error("Follow Me takes at most {} numbers", limits::FOLLOW_ME_NUMBERS)]

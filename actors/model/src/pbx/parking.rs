@@ -12,7 +12,7 @@ pub struct ParkSpec {
     /// The parking lot's number, which parks a call in the lot's first free slot.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lot: Option<String>,
-    /// Calls the parker back to announce the slot, if they could not hear it.
+    /// Calls the parker back to announce the slot number, if they could not hear the announcement when parking.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub announce_call: bool,
 }

@@ -1,6 +1,6 @@
-//! Unreachable phones: registered or static, but not responding to OPTIONS or INVITE.
+//! Unreachable phones: registered or static phones that do not respond to OPTIONS or INVITE.
 //!
-//! Only transitions are committed, and only unreachable phones have a row.
+//! Only changes in reachability are committed to the log, and only unreachable phones have a row.
 
 use std::fmt;
 

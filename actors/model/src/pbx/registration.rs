@@ -97,7 +97,8 @@ pub struct ContactRequest {
     /// The session or token of an agent desktop's softphone. The binding ends with it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub token: Option<TokenId>,
-    /// The User-Agent header. A refresh omits an unchanged one, and so keeps its positional encoding.
+    /// The User-Agent header. A refresh omits it if it is unchanged, so that the command can keep the compact
+    /// positional encoding.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub user_agent: Option<String>,
 }
@@ -225,7 +226,8 @@ impl RegistrationRow {
         })
     }
 
-    /// The bindings without their User-Agents, so that the reply keeps its positional encoding.
+    /// The bindings to include in a reply. User-Agents are omitted, so that the reply can keep the compact positional
+    /// encoding.
     pub fn reply_bindings(&self) -> Vec<Binding> {
         let mut bindings = self.bindings.clone();
         for binding in &mut bindings {
@@ -239,7 +241,7 @@ impl RegistrationRow {
     }
 }
 
-/// The index of the binding to evict for this REGISTER; `None` if all of them came from it.
+/// The index of the binding to evict for this REGISTER; `None` if this REGISTER created or refreshed every binding.
 fn eviction_candidate(bindings: &[Binding], request: &Register) -> Option<usize> {
     let host = |binding: &Binding| binding.flow.remote.ip();
     let others = bindings

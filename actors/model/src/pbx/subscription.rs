@@ -63,8 +63,9 @@ impl SubscriptionRow {
         (self.tenant.clone(), self.subscriber.clone(), self.tag.clone())
     }
 
-    /// The CSeq of a NOTIFY for the state at this log index: 1 at the entry that created the subscription, plus one per
-    /// later entry. `None` beyond SIP's maximum (RFC 3261 §8.1.1.5), which a busy cluster reaches after a hundred days.
+    /// The CSeq of a NOTIFY for the state at this log index: 1 at the entry that created the subscription, plus one for
+    /// each later entry. Returns `None` once that exceeds SIP's maximum CSeq (RFC 3261 §8.1.1.5), which takes about 100
+    /// days on a busy cluster.
     pub fn cseq_at(&self, index: u64) -> Option<u32> {
         let entries = index.checked_sub(self.created_index)?;
         let number = u32::try_from(entries).ok()?.checked_add(1)?;

@@ -13,8 +13,8 @@ use crate::time::TimeMs;
 pub struct Transfer {
     /// The transferor's leg.
     pub leg: LegId,
-    /// The REFER's sequence number within the leg, which its NOTIFYs carry. 0 if the phone sent no request: it then
-    /// gets no NOTIFYs, and is released as soon as the transfer succeeds.
+    /// The REFER's sequence number within the leg, which its NOTIFYs carry. It is 0 if the transfer was not requested
+    /// by REFER; the phone then gets no NOTIFYs, and is released as soon as the transfer succeeds.
     pub request: u32,
     /// The transferor's extension, or the agent's name on a device without one.
     pub by: String,
@@ -236,7 +236,8 @@ impl CallRow {
         let is_from_leg = |transfer: &&Transfer| transfer.leg == leg && transfer.request != 0;
         let mut transfers = self.transfers.iter().rev().filter(is_from_leg);
         let mut report = transfers.next()?.report();
-        // A phone hangs up when it gets the final status.
+        // Withhold the final status while the parking slot is being announced, because a phone hangs up on receiving
+        // it.
         if self.is_announcing_slot_to(leg) {
             report.status = 100;
         }

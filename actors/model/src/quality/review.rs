@@ -25,7 +25,8 @@ pub enum Contact {
 }
 
 impl Contact {
-    /// Its id. All kinds are minted from one sequence.
+    /// The contact's numeric id. Calls, conversations and recordings share one id sequence, so it is unique across
+    /// variants.
     pub fn number(self) -> u64 {
         match self {
             Self::Call(id) => id.0,
@@ -104,7 +105,7 @@ impl ReviewState {
     }
 }
 
-/// One agent's part of a contact.
+/// The part of a call or conversation that one agent handled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ReviewedWork")]
 pub struct ReviewedWork {
@@ -157,7 +158,7 @@ pub struct ReviewReply {
     /// The agent or reviewer.
     pub by: String,
     pub at: TimeMs,
-    /// The state it led to: `Scored` for a reviewer's reply.
+    /// The review's state after this message: `Scored` for a reviewer's reply.
     pub state: ReviewState,
     /// May be empty in an acknowledgement.
     pub text: String,
@@ -205,13 +206,15 @@ impl ReviewRow {
     }
 }
 
-/// Submits a contact for review. It joins an existing review of the same agent and scorecard.
+/// Submits a contact for review. If the contact already has a review for the same agent and scorecard, the request is
+/// merged into that one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReviewRequest {
     pub contact: Contact,
-    /// By default its last agent.
+    /// The agent to review; defaults to the contact's last agent.
     pub agent: Option<AgentId>,
-    /// By default the client's only scorecard, or else the only shared one.
+    /// The scorecard to use; defaults to the client's scorecard if it has exactly one, or else to the only shared
+    /// scorecard.
     pub scorecard: Option<String>,
     pub origin: Origin,
     /// Comments to add, with their positions.
@@ -221,7 +224,7 @@ pub struct ReviewRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReviewChange {
     Open(ReviewRequest),
-    /// Acts on a review as the command's author.
+    /// Performs an action on a review, on behalf of the command's author.
     Act(ReviewId, ReviewAction),
 }
 
@@ -231,7 +234,7 @@ pub enum ReviewAction {
     Score {
         answers: CriterionRatings,
         feedback: String,
-        /// It is meant to replace a published score.
+        /// True if the reviewer intends to replace a published score.
         revises: bool,
     },
     /// Adds a comment at a position.

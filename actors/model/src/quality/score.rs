@@ -1,4 +1,4 @@
-//! Quality scores for statistics, by the time of scoring. Calibrations and training calls have none.
+//! Quality scores for statistics, keyed by the time of scoring. Calibrations and training calls produce no score row.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
 use crate::time::TimeMs;
 
-/// A review's result. It outlives the review.
+/// A review's result, which is retained after the review itself is deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreRow {
     pub review: ReviewId,
@@ -29,13 +29,14 @@ pub struct ScoreRow {
     pub grade: Grade,
     /// The results of the criteria that applied.
     pub criteria: BTreeMap<String, Grade>,
-    /// The reviewed call or conversation, from feature level 3. It decides which owner of a reused name gets the score.
+    /// The reviewed call or conversation, stored from feature level 3. If an agent, queue or client name has been
+    /// reused, its id determines which owner of the name the score belongs to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub contact: Option<Contact>,
 }
 
 impl ScoreRow {
-    /// The score of a review, if it counts.
+    /// The score row of a review; `None` if the review has no published score or is of a training call.
     pub fn from_review(review: &ReviewRow) -> Option<Self> {
         let work = &review.work;
         let evaluation = review.current().filter(|_| !matches!(work.contact, Contact::Training(_)))?;

@@ -8,7 +8,8 @@ use smart_default::SmartDefault;
 use crate::crm::Direction;
 use crate::ids::{AgentId, ClientName, QueueName, TeamName};
 
-/// Divisible by every scale, so that only the final score is rounded.
+/// The least common multiple of 1 to 10. Ratings are converted to this scale without loss, so that only the final score
+/// is rounded.
 const COMMON_SCALE: u64 = 2_520;
 
 /// Ratings by criterion; `None` is N/A.
@@ -48,7 +49,7 @@ pub struct Criterion {
     pub help: String,
     #[default(1)]
     pub weight: u16,
-    /// The highest rating; 1 is yes or no.
+    /// The highest rating; a scale of 1 makes it a yes/no question.
     #[default(1)]
     pub scale: u16,
     /// A rating of 0 is a critical error.
@@ -111,7 +112,7 @@ impl Criterion {
         answers.get(&self.name).copied().flatten().map(u64::from)
     }
 
-    /// Its own result, which passes with any rating above 0.
+    /// The grade for this criterion alone; any rating above 0 passes.
     pub fn result(&self, answers: &CriterionRatings) -> Option<Grade> {
         let rating = self.rating(answers)?;
         Some(Grade {
@@ -131,7 +132,7 @@ pub struct SamplingRule {
     pub percent: u64,
     /// Reviews per agent within `days`.
     pub max_per_agent: Option<usize>,
-    /// The rolling window of that quota.
+    /// The rolling window for `max_per_agent`, in days.
     #[default(7)]
     pub days: u64,
     pub queues: BTreeSet<QueueName>,
@@ -142,9 +143,9 @@ pub struct SamplingRule {
     /// Outcome filter; a group matches its outcomes.
     pub outcomes: BTreeSet<String>,
     pub direction: Option<Direction>,
-    /// The shortest talk or handle time.
+    /// Matches only contacts with at least this much talk or handle time.
     pub min_duration_ms: u64,
-    /// The highest survey score.
+    /// Matches only contacts whose survey score is at most this.
     pub max_survey_score: Option<u16>,
     /// Calls without a recording match too.
     pub unrecorded: bool,

@@ -66,7 +66,7 @@ pub fn read_review(rows: &(impl RowsRead + ?Sized), id: ReviewId) -> Option<Revi
     decode_row(&rows.get(Table::Review, &review_key(id))?)
 }
 
-/// The reviews of an index that are older than `after`.
+/// Iterates over the reviews in an index, newest first, starting after the review `after`.
 pub fn reviews_by_index<R: RowsRead + ?Sized>(
     rows: &R,
     index: ReviewIndex<'_>,

@@ -1,6 +1,7 @@
-//! Recordings in the archive.
+//! Archived recordings.
 //!
-//! An object is committed before it is uploaded, so no crash leaves one that retention and erasure cannot find.
+//! An object's name is committed to the log before the upload, so a crash cannot leave an orphaned object that
+//! retention and erasure would miss.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ pub struct ArchivedGap {
     /// Its position in the object.
     #[serde(rename = "begins")]
     pub offset: u64,
-    /// Its original length.
+    /// The length of the gap in the original call.
     pub samples: u64,
     /// True for a failover, false for a pause.
     pub is_failover: bool,

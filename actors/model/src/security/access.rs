@@ -97,19 +97,21 @@ pub struct TokenSpec {
     /// The client that it is scoped to, or that employs its agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// A client administrator. Its `role` is supervisor, so that no check for administrators passes.
+    /// True for a client's administrator. Its `role` is supervisor, so that it never passes a check for cluster
+    /// administrators.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_client_admin: bool,
     /// The teams of a team lead, whose `role` is supervisor.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub teams: BTreeSet<TeamName>,
-    /// The extension of the role `user`.
+    /// The user's extension, for tokens with the `user` role.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub extension: Option<Extension>,
 }
 
 impl TokenSpec {
-    /// The name of its encrypted secret. The token's id is not yet known when that is encrypted.
+    /// The name under which its encrypted AMI secret is stored. It is derived from the hash, because the token has no
+    /// id yet when the secret is encrypted.
     pub fn ami_secret_name(&self) -> Extension {
         Extension::from(format!("ami {}", blake3::hash(&self.hash).to_hex()))
     }
@@ -133,7 +135,8 @@ impl TokenSpec {
         self.agent.is_some() && self.client.is_some()
     }
 
-    /// True if `site` has its agent and client, and its extension without an agent.
+    /// True if the token's agent, client and extension all exist in `site`, and the extension is not assigned to an
+    /// agent.
     pub fn has_owner_in(&self, site: &Site) -> bool {
         self.agent.as_ref().is_none_or(|agent| site.agents.contains_key(agent))
             && self.client.as_ref().is_none_or(|client| site.clients.contains_key(client))
@@ -151,7 +154,8 @@ impl TokenSpec {
         }
     }
 
-    /// True if the audit log would show two different people under one name.
+    /// True if both tokens have the same name but a different role, agent or extension, so that the audit log could not
+    /// tell their holders apart.
     pub fn impersonates(&self, other: &Self) -> bool {
         self.name == other.name
             && (self.role != other.role || self.agent != other.agent || self.extension != other.extension)

@@ -18,7 +18,8 @@ pub fn source_of(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Normalises the network of a manual ban: widens it to whole sources, and converts IPv4-mapped addresses to IPv4.
+/// Normalises the network of a manual ban: widens an IPv6 network to at least a /64, and converts IPv4-mapped addresses
+/// to IPv4.
 pub fn banned_network(network: IpNet) -> IpNet {
     let network = network.trunc();
     let (address, prefix) = (network.addr(), network.prefix_len());

@@ -1,8 +1,10 @@
-//! Ownership history of names. History rows refer to agents, queues and clients by name, but a name can be reused or
-//! move to another client. Ownership periods are bounded by ids, which increase with the log even when the clock steps
-//! back.
+//! Tracks who owned each agent, queue or client name over time.
 //!
-//! A name without periods has never changed owners, so all its history belongs to the current entity.
+//! Historical rows refer to these objects by name, but a name can be reused or move to another client. Each name
+//! therefore has a list of ownership periods. They are delimited by ids rather than timestamps, because ids increase
+//! with the log even when the clock steps back.
+//!
+//! A name without periods has never changed owners, so all its history belongs to the current object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,15 +19,17 @@ use crate::statistics::counters::{StatsCounters, Subject};
 use crate::statistics::per_client::{QueueOwner, QueueOwners};
 use crate::time::TimeMs;
 
-/// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.
+/// Maximum ownership periods per name. They are bounded because every site version stores them. Beyond the limit, the
+/// two oldest are merged.
 const PERIODS_MAX: usize = 16;
 
-/// Sentinel entity id or generation of a merged period whose parts differed. It never matches a current one.
+/// The entity id or generation given to a merged period if the two original periods had different ones. It never equals
+/// a current id or generation.
 pub const MIXED: u64 = u64::MAX;
 
 named_enum! {
-    /// The kinds of named objects, after their sections in the site file. An object can be owned only by objects of
-    /// earlier kinds.
+    /// The kinds of named objects, named after their sections in the site file. An object can be owned only by objects
+    /// whose kind is declared earlier in this enum.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum NameKind {
         Client = "client",
@@ -66,7 +70,7 @@ pub struct Ownership {
     /// Each owner's kind, name and [generation](OwnershipPeriod::generation).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owners: BTreeSet<(NameKind, String, u64)>,
-    /// An agent who is shared between a client and other work.
+    /// True for an agent who works both for a client and on other queues.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_shared: bool,
 }
@@ -82,7 +86,7 @@ impl Ownership {
         self.of_kind(kind).next().is_some()
     }
 
-    /// True if both have clients, or both have agents, and none in common.
+    /// True if both are owned by clients but share no client, or both are owned by agents but share no agent.
     pub fn is_foreign_to(&self, other: &Self) -> bool {
         [NameKind::Client, NameKind::Agent].into_iter().any(|kind| {
             let mut common = self.owners.intersection(&other.owners);
@@ -101,11 +105,12 @@ pub struct OwnershipPeriod {
     /// Its end, unless it is current.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub until: Option<PeriodBound>,
-    /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
+    /// Distinguishes successive objects with the same name: the site version that reused the name, or 0 for the
+    /// original object. Credentials are tied to this id.
     #[serde(rename = "holder", default, skip_serializing_if = "crate::encoding::is_default")]
     pub entity_id: u64,
     /// The ownership generation: like `entity_id`, but it also changes when the object passes to other clients or
-    /// agents. Voicemail, forwarding and callbacks belong to it.
+    /// agents. Voicemail, forwarding settings and callbacks are tied to the generation.
     #[serde(rename = "custody", default, skip_serializing_if = "crate::encoding::is_default")]
     pub generation: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -127,13 +132,13 @@ impl OwnershipPeriod {
         found.map(|(_, counters)| counters.clone()).unwrap_or_default()
     }
 
-    /// The timestamps that the period's rows may carry, for rows without an id. Includes ranges that recurred after a
-    /// clock reversal.
+    /// The range of timestamps that rows from this period may carry, used to attribute rows that have no id. It
+    /// includes time ranges that were repeated because the clock stepped back.
     pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
         let mut dates = self.from.at..self.until.map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
         for step in reversals.iter().filter(|step| step.first_id >= self.from.first_id) {
-            // After a long reversal, the far-future end would otherwise cover the successor's rows until the clock
-            // caught up.
+            // A long backward step means that the clock had been far in the future. Without a cap, the range would
+            // cover the next owner's rows until the clock caught up.
             let is_long = step.by_ms > OUTAGE_MS_MAX;
             let reached = step.to.plus(if is_long { step.lost_ms } else { step.by_ms }).plus(1);
             dates = if self.outlasts(step.first_id) {
@@ -173,15 +178,16 @@ pub struct OwnershipHistory {
     /// on them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue_owners: BTreeMap<QueueName, QueueOwners>,
-    /// The id minted when an extension's user was last removed. This ends no period, since the site stays the same.
+    /// For each extension, the id minted when its user was last removed. Removing a user does not change the site, so
+    /// it ends no ownership period.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub vacated: BTreeMap<Extension, u64>,
 }
 
 impl OwnershipHistory {
-    /// The lowest row id of an extension that a login issued at `issued` may see, if the login has a predecessor in the
-    /// same generation: a removed user, or an agent. `None` for the first owner, who also sees rows older than the
-    /// login.
+    /// The lowest row id that a login for this extension may see, given the id `issued` at which the login was granted.
+    /// This hides the history of a predecessor in the same ownership generation: a removed user, or an agent. Returns
+    /// `None` if there was no predecessor, in which case the login also sees older rows.
     pub fn first_visible_id(&self, extension: &Extension, issued: u64) -> Option<u64> {
         let (kind, name) = (NameKind::Extension, extension.as_str());
         let agents = self.periods(kind, name).iter().filter(|period| period.ownership.has_kind(NameKind::Agent));
@@ -193,7 +199,7 @@ impl OwnershipHistory {
             .max()
     }
 
-    /// The latest client with this name, as the owner of a queue.
+    /// Pairs a client name with its latest ownership generation, which together identify a queue's owner.
     pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
         client.map(|name| (name.clone(), self.generation_of(NameKind::Client, name.as_str())))
     }
@@ -209,7 +215,7 @@ impl OwnershipHistory {
         periods.map_or(&[], Vec::as_slice)
     }
 
-    /// The ownership period of a row with this id. A row that began while the name was vacant belongs to the next
+    /// The ownership period of a row with this id. A row created while the name was not in use belongs to the next
     /// owner.
     pub fn period_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&OwnershipPeriod> {
         let periods = self.periods(kind, name);
@@ -243,7 +249,8 @@ impl OwnershipHistory {
         self.period_at(kind, name, id).is_none_or(|period| period.generation == self.generation_of(kind, name))
     }
 
-    /// True if the current period has the `identity` that the name had in a site version.
+    /// True if the name currently has the same identity as it had in site version `version`. `identity` selects what to
+    /// compare: the entity id or the generation.
     pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&OwnershipPeriod) -> u64) -> bool {
         let current = self.periods(kind, name).last().filter(|period| period.until.is_none());
         self.period_of_version(kind, name, version).is_none_or(|period| current.map(identity) == Some(identity(period)))

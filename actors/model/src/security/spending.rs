@@ -1,7 +1,7 @@
 //! Outbound spending limits per extension, client and trunk.
 //!
-//! A trunk leg has a bill if any of its payers has such limits. The bill reserves the first minute before the call is
-//! sent, and each further minute before it starts. Reservations never exceed a limit, so concurrent calls cannot
+//! A trunk leg gets a [`BillRow`] if any of its payers has such limits. The first minute is reserved before the call is
+//! dialled, and each further minute before it starts. Reservations never exceed a limit, so concurrent calls cannot
 //! overrun it together.
 
 use std::fmt;
@@ -236,7 +236,8 @@ impl SpendingRow {
         }
     }
 
-    /// Reverts the count of a call started at `at` that was rerouted, and is counted on its new route.
+    /// Removes a call that started at `at` from the hourly count. Used when the call is rerouted, since it is counted
+    /// again on its new route.
     pub fn decrement_calls(&mut self, at: TimeMs) {
         let minute = at.0 / MINUTE_MS;
         let bucket = self.recent_starts.iter_mut().find(|(started, _)| *started == minute);

@@ -15,7 +15,7 @@ use crate::time::TimeMs;
 pub const USERS_MAX: usize = 10_000;
 /// Sessions per user. A further login ends the oldest.
 pub const SESSIONS_MAX: usize = 8;
-/// Lifetime of a session: longer than a shift, and over before the next one.
+/// Lifetime of a session: long enough for a full shift, but short enough to expire before the next one.
 pub const SESSION_MS: u64 = 16 * 3_600_000;
 /// Lifetime of an invitation link.
 pub const INVITATION_MS: u64 = 7 * 24 * 3_600_000;
@@ -28,9 +28,10 @@ pub const PIN_LOCKOUT_MS: u64 = 15 * 60_000;
 pub struct UserRow {
     /// Distinguishes it from earlier users of the same name.
     pub id: u64,
-    /// Changes with the credentials, role and scope, which fences logins verified against the old ones.
+    /// Changes whenever the credentials, role or scope change, so that a login verified against the old values is
+    /// rejected.
     pub revision: u64,
-    /// The template of its sessions; each has its own `hash`.
+    /// The template for the user's session tokens; each session replaces `hash` with its own.
     pub access: TokenSpec,
     /// The hash of the open invitation's secret, and its expiry.
     pub invitation: Option<([u8; 32], TimeMs)>,
@@ -56,7 +57,8 @@ pub struct UserRow {
     pub access_change_id: Option<u64>,
 }
 
-/// The issuer of an invitation. The issuer could redeem it, so it grants no older history beyond the issuer's queues.
+/// The queue-scoped supervisor who issued an invitation. The supervisor could redeem the invitation themselves, so the
+/// user's access to earlier history is limited to that supervisor's queues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inviter {
     /// Ids from this one on were minted after the invitation.
@@ -71,7 +73,8 @@ impl UserRow {
         &self.access.name
     }
 
-    /// The id at which its scope was granted. Names in the scope refer to their owners at that time.
+    /// The id minted when the user's scope was granted. If a name in the scope is later reused, the grant still refers
+    /// to the object that had the name at that time.
     pub fn grant_id(&self) -> u64 {
         self.access_change_id.unwrap_or(self.id)
     }
@@ -112,7 +115,8 @@ pub enum Credential {
     },
 }
 
-/// A salted PIN hash. No hash protects so short a secret from offline brute force; the lockout stops online guessing.
+/// A salted PIN hash. A PIN is too short for any hash to resist offline brute force; online guessing is stopped by the
+/// lockout.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinHash {
     salt: [u8; 32],
@@ -140,7 +144,7 @@ impl PinHash {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewUser {
-    /// Name, role and scope. Its `hash` is that of the invitation's secret.
+    /// Name, role and scope. Its `hash` field holds the hash of the invitation's secret.
     pub access: TokenSpec,
     /// An agent's number; `None` assigns one.
     pub agent_number: Option<String>,
@@ -156,7 +160,7 @@ pub enum UserChange {
         source: String,
         /// The time step of the verified TOTP code.
         totp_step: Option<u64>,
-        /// The credential chosen with an invitation, which is then used up.
+        /// The credential that the user chose when accepting an invitation. Setting it consumes the invitation.
         enrol: Option<Credential>,
     },
     /// Audits a failed login from this IP address.

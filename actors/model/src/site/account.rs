@@ -9,7 +9,7 @@ use crate::ids::{HoursName, QueueName};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountSpec {
     pub queue: QueueName,
-    /// The URLs of its servers. Its secret and credential are bound to them.
+    /// The URLs of the account's servers. Its secret and credential are valid only for these URLs.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub endpoint: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -22,7 +22,7 @@ pub struct AccountSpec {
     pub connector: super::ConnectorSpec,
     /// Outside these hours, conversations are deferred.
     pub hours: Option<HoursName>,
-    /// Its agents are still offered calls.
+    /// Agents are still offered calls while they handle this account's conversations.
     pub interruptible: bool,
     /// Conversations are assigned without an offer.
     pub auto_accept: bool,
@@ -49,7 +49,7 @@ pub struct AccountSpec {
 }
 
 impl AccountSpec {
-    /// Its own queue, then those of its rules.
+    /// The account's own queue, followed by the queues of its e-mail routing rules.
     pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
         let routed = self.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
         std::iter::once(&self.queue).chain(routed)

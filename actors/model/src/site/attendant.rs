@@ -65,8 +65,8 @@ impl FlowSpec {
         Self { steps, ..Self::default() }
     }
 
-    /// True if callers can dial an extension at this step. Longer input, and type-ahead for it, may be an account
-    /// number or a PIN.
+    /// True if callers can dial an extension at this step. Direct dial is off during and before a step that collects
+    /// longer input, because the digits, including any typed ahead, may be an account number or a PIN.
     pub fn has_direct_dial_at(&self, step: usize) -> bool {
         let collects = |step: &FlowStep| matches!(step, FlowStep::Collect(_) | FlowStep::Directory(_));
         self.attendant.direct_dial
@@ -81,7 +81,7 @@ impl FlowSpec {
 }
 
 impl ExtensionSpec {
-    /// True if IVR callers of this client, or of none, may select the extension.
+    /// True if this client's IVR callers may select the extension. `None` stands for callers without a client.
     pub fn is_dialable_for(&self, client: Option<&ClientName>) -> bool {
         !self.no_direct_dial && self.client.as_ref().is_none_or(|owner| Some(owner) == client)
     }

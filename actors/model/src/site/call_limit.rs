@@ -62,8 +62,8 @@ impl LimitSpec {
         self.cost_per_day.is_some() || self.cost_per_month.is_some()
     }
 
-    /// True if calls to this number are allowed. The site-wide rules apply if `inherits` is set, or if this limit has
-    /// an allow rule.
+    /// True if calls to this number are allowed. The site-wide rules also apply if `inherits` is set and the limit is
+    /// not exempt, or if this limit has an allow rule.
     pub fn allows_number(&self, site_rules: &[NumberRule], number: &str, inherits: bool) -> bool {
         let applies = inherits && !self.is_exempt || self.numbers.iter().any(|rule| rule.is_allowed);
         let site_rules = site_rules.iter().filter(|_| applies);

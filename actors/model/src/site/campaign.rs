@@ -62,7 +62,7 @@ pub struct CampaignSpec {
     pub client: Option<ClientName>,
     /// The queue whose agents work the campaign. They return to its inbound calls when callers are waiting.
     pub queue: Option<QueueName>,
-    /// Further eligible agents. Without these and a queue, all agents are eligible.
+    /// Additional eligible agents. If this is empty and there is no queue, all agents are eligible.
     pub agents: BTreeSet<AgentId>,
     pub skills: SkillRule,
     /// The rule that selects customers; `None` = tasks are added manually, by import or from cases.
@@ -82,7 +82,7 @@ pub struct CampaignSpec {
     /// The retry rule by dial result, for calls that did not reach a person.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub redial: BTreeMap<DialResult, Retry>,
-    /// The site sets no `pause_s`, so each result has its own default delay.
+    /// True if the site sets no `pause_s`, in which case each dial result has its own default retry delay.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_default_delays: bool,
     /// Its share of agents that other campaigns also use; `None` = 1.

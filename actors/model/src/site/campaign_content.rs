@@ -32,7 +32,7 @@ pub struct VariantSpec {
     pub creative: Creative,
 }
 
-/// The content keys of a campaign.
+/// A campaign's content settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct ContentSpec {
@@ -59,7 +59,7 @@ pub struct ContentSpec {
     pub questions: Vec<String>,
     /// The number of complete responses that ends the survey.
     pub quota: Option<u64>,
-    /// Quotas per cell, keyed by `variable=value`.
+    /// Response quotas per respondent group, keyed by `variable=value`.
     pub quotas: BTreeMap<String, u64>,
     /// The flow for respondents over quota.
     pub quota_flow: Option<FlowName>,
@@ -69,7 +69,7 @@ pub struct ContentSpec {
     pub amd_flow: Option<FlowName>,
     /// The arms of the A/B test; the first is the control.
     pub variants: Vec<VariantSpec>,
-    /// Outcomes, outcome groups and `question=answer` cells that count as a conversion.
+    /// The outcomes, outcome groups and survey answers (`question=answer`) that count as a conversion.
     pub conversion: Vec<String>,
 }
 

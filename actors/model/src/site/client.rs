@@ -42,13 +42,13 @@ pub struct ClientSpec {
     /// Its legal name and postal address lines, for statements.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub address: Vec<String>,
-    /// Its own outcomes, which follow the shared ones.
+    /// Client-specific outcomes, listed after the shared ones.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<String>,
     /// The case types that these outcomes open.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome_cases: BTreeMap<String, KindName>,
-    /// The agent scripts that only it may use.
+    /// The agent scripts that are reserved for this client.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub scripts: BTreeSet<String>,
     /// True if it has FAQ entries.
@@ -144,7 +144,7 @@ pub enum PricedUnit {
     AgentlessMinute,
     /// A completed survey of a campaign.
     Survey,
-    /// An hour of agents' work on the client's calls. A charge counts thousandths.
+    /// An hour of agent work on the client's calls. It is billed in thousandths of an hour.
     AgentHour,
 }
 
@@ -223,7 +223,7 @@ impl Site {
         self.clients.iter().all(|(name, spec)| Some(name) == client || !spec.scripts.contains(script))
     }
 
-    /// The DNC list that takes the opt-outs of a client's customers; `None` is the global one.
+    /// The DNC list to which opt-outs by a client's customers are added; `None` is the global list.
     pub fn dnc_list<'c>(&self, client: Option<&'c ClientName>) -> Option<&'c ClientName> {
         client.filter(|_| self.client_spec(client).is_some_and(|spec| spec.own_dnc))
     }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{AccountId, LookupName, QueueName};
 
-/// A mailbox.
+/// The settings of an e-mail account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailSpec {
     /// The address in `From`.
@@ -18,7 +18,7 @@ pub struct EmailSpec {
     pub user: Option<String>,
     /// The IMAP folder, if not the inbox.
     pub folder: Option<String>,
-    /// The acknowledgement of a new conversation.
+    /// The automatic reply sent when a new conversation starts.
     pub auto_reply: Option<String>,
     /// CA certificates (PEM) of both servers.
     #[serde(rename = "authorities")]
@@ -106,11 +106,11 @@ pub struct EmailRule {
     /// The queue of a new conversation.
     pub queue: Option<QueueName>,
     pub priority: Option<i64>,
-    /// Whether the mail is spam, whatever its `X-Spam-Flag`.
+    /// Marks the mail as spam or not spam, overriding its `X-Spam-Flag` header.
     pub spam: Option<bool>,
 }
 
-/// The bridge to a messenger. Its URL is the account's endpoint.
+/// The settings of a connector, an external bridge to a messaging service. Its URL is the account's endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConnectorSpec {
     /// Allows an unencrypted URL or a private address.

@@ -115,8 +115,8 @@ impl Site {
         by_queue.or_else(by_client).or_else(unscoped)
     }
 
-    /// A customer's id in this CRM; `None` for another company's customer, whose id could match a different person
-    /// there. Without a CRM, an unprefixed id is returned unchanged.
+    /// Converts a local customer id to the id in this CRM. Returns `None` for a customer from another CRM, since that
+    /// id could match a different person in this one. Without a CRM, an unprefixed id is returned unchanged.
     pub fn external_id<'c>(&self, crm: Option<&CrmName>, id: &'c CustomerId) -> Option<&'c str> {
         let full_id = id.as_str();
         let scoped = full_id.split_once(':').filter(|(prefix, _)| {

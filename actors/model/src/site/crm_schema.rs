@@ -24,7 +24,7 @@ pub struct RecordsSpec {
     /// The site's case kinds. [`Site::case_kind`] also resolves built-in ones.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cases: BTreeMap<KindName, CaseSpec>,
-    /// The stations that take appointments, by name.
+    /// The service stations at which appointments can be booked, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub stations: BTreeMap<String, StationSpec>,
     /// Outbound campaigns, by name.

@@ -31,7 +31,8 @@ pub struct FaxSpec {
 }
 
 impl Site {
-    /// The line's number if it is a public one. The trunk's caller ID rule applies to any other.
+    /// The caller ID of a fax line: its configured caller ID, or else its number if that is an external one. If `None`,
+    /// the trunk's caller ID rule applies.
     pub fn fax_caller_id(&self, line: &str) -> Option<&String> {
         let is_set = self.faxes.get(line)?.caller_id.is_some();
         self.fax_number(line).filter(|number| is_set || number.starts_with(['+', '0']))

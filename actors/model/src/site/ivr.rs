@@ -50,7 +50,8 @@ impl fmt::Display for Script {
 /// An IVR prompt: an audio file or TTS text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Prompt {
-    /// The audio blob. A text with variables has no audio, so this is only a unique hash.
+    /// The audio blob. TTS text with variables has no stored audio; this is then only a unique hash that identifies the
+    /// prompt.
     #[default(BlobId([0; 32]))]
     #[serde(rename = "sound")]
     pub audio: BlobId,
@@ -186,13 +187,13 @@ pub enum FlowStep {
 /// The effect of a non-blocking step, usually a routing attribute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attribute {
-    /// The customer's id. In a site, it may contain variables.
+    /// The customer's id. In the site configuration, it may contain variables to expand.
     Customer(String),
     /// The skills that the agent should have.
     Skill(SkillRule),
     /// Added to the weight of the customer's tier.
     Priority(i64),
-    /// An SMS to the caller. In a site, it may contain variables.
+    /// An SMS to the caller. In the site configuration, the text may contain variables to expand.
     Sms(AccountId, String),
 }
 
@@ -238,7 +239,7 @@ impl CollectSpec {
         }
         let number: u32 = input.parse().ok()?;
         let is_offered = self.accept.iter().any(|(low, high)| (*low..=*high).contains(&number));
-        // `05` and `5` must count in the same quota cell.
+        // Normalise leading zeros, so that `05` and `5` count towards the same survey quota.
         is_offered.then(|| format!("{number:0min$}"))
     }
 }
@@ -344,7 +345,8 @@ impl FlowStep {
         first.into_iter().chain(second).chain(candidates)
     }
 
-    /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.
+    /// The targets to which a bot may hand the caller over. Like menu options, they are reached only through caller
+    /// input.
     fn handovers(&self) -> &[IvrTarget] {
         if let Self::Bot(step) = self { &step.handover } else { &[] }
     }

@@ -34,7 +34,7 @@ impl Site {
         self.extensions.get(extension)?.emergency_caller_id.as_ref()
     }
 
-    /// A PBX feature of this site that needs feature level 2.
+    /// The name of a configured PBX setting that requires feature level 2, if any.
     pub(crate) fn level_2_pbx_key(&self) -> Option<&'static str> {
         let extensions = || self.extensions.values();
         [

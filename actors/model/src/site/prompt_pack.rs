@@ -1,4 +1,4 @@
-//! Where a site uses system prompts from a prompt pack.
+//! Detects whether a site uses system prompts from a prompt pack.
 
 use super::{AfterHoursAction, Site};
 use crate::ivr::announcement::Language;

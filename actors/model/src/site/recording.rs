@@ -7,7 +7,7 @@ use crate::ids::BlobId;
 use crate::ivr::announcement::DtmfDigit;
 use crate::limits;
 
-/// The recording policy of a queue, agent or number. If several apply to a call, the latest variant in this enum wins.
+/// The recording policy of a queue, agent or number. If several apply to a call, the variant declared last wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RecordRule {
     /// On request by an internal user.

@@ -53,7 +53,7 @@ pub struct SavedReportSpec {
     /// The columns to chart; empty for the numeric ones.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub series: Vec<String>,
-    /// It covers only this client, and is hidden from the others.
+    /// Restricts the report to this client's data, and hides it from other clients.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
 }
@@ -72,7 +72,7 @@ named_enum! {
 }
 
 impl Site {
-    /// A report or statement key that needs feature level 2, if one is set.
+    /// The name of a configured report or statement setting that requires feature level 2, if any.
     pub(crate) fn level_2_report_key(&self) -> Option<&'static str> {
         let reports = || self.reports.values();
         let keys = [

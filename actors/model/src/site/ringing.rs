@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-/// Indicates to a phone which number or ring group a call is for.
+/// A distinctive ring or caller name prefix that shows which number or ring group was called.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alerting {
     pub alert_info: Option<String>,
@@ -17,7 +17,7 @@ pub struct Alerting {
 pub struct ExternalPhone {
     /// Its number, with the route's prefix; `None` if the agent has none.
     pub number: Option<String>,
-    /// It needs answer confirmation.
+    /// The agent must confirm the answer before the call is connected.
     #[default(true)]
     pub confirm: bool,
 }

@@ -9,10 +9,11 @@ use crate::ids::{Extension, TrunkName};
 use crate::number::E164;
 use crate::pbx::dial_pattern::DialPattern;
 
-/// A shorter number is not complete, even if it begins with a dialling prefix.
+/// The minimum length of a complete phone number. Anything shorter is treated as partial, even if it begins with a
+/// dialling prefix.
 const COMPLETE_DIGITS_MIN: usize = 9;
 
-/// An outbound route. A `[[route]]` with several patterns is stored as one of these per pattern.
+/// An outbound route. A `[[route]]` section with several patterns is expanded to one `RouteSpec` per pattern.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RouteSpec {
     /// Leading digits it matches.
@@ -21,10 +22,10 @@ pub struct RouteSpec {
     pub strip: usize,
     /// Trunks used, in order.
     pub trunks: Vec<WeightedEntry<TrunkName>>,
-    /// The name of its section.
+    /// The name of its `[[route]]` section in the site file.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub name: Option<String>,
-    /// What must follow the prefix.
+    /// The pattern that the digits after the prefix must match.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pattern: Option<DialPattern>,
     /// Digits prepended after stripping.
@@ -59,7 +60,8 @@ impl RouteSpec {
         self.extensions.is_empty() || extension.is_some_and(|extension| self.extensions.contains(extension))
     }
 
-    /// The number sent to the trunk; `None` if it is empty, or a carrier might read it as another one.
+    /// The number to send to the trunk; `None` if it is empty, or so ambiguous that a carrier might dial a different
+    /// number.
     pub fn rewrite(&self, dialled: &str) -> Option<String> {
         let number: String = self.prepend.chars().chain(dialled.chars().skip(self.strip)).collect();
         (!number.is_empty() && super::is_unambiguous(&number)).then_some(number)
@@ -74,8 +76,8 @@ impl RouteSpec {
         }
     }
 
-    /// The complete number after the prepended digits. These may be an access code that the far end strips, so call
-    /// barring has to check it too.
+    /// The part of `sent` after the prepended digits, if that part is a complete number in itself. The prepended digits
+    /// may be an access code that the far end strips, so call barring has to check the remainder too.
     pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
         let international = &site.numbering.international_prefix;
         let is_international =
@@ -96,7 +98,8 @@ impl Site {
         self.routes.iter().any(|route| route.matches(dialled))
     }
 
-    /// The route whose trunks an emergency call tries first: one that matches, else that of the dialled prefix.
+    /// The route whose trunks an emergency call tries first: one that matches the number, or else one whose prefix was
+    /// dialled.
     pub fn emergency_route(&self, extension: Option<&Extension>, dialled: &str, number: &str) -> Option<&RouteSpec> {
         let routes = || self.routes.iter().filter(|route| route.permits(extension));
         let matching = routes().find(|route| route.matches(dialled) || route.matches(number));
@@ -113,7 +116,8 @@ impl Site {
             format!("{}{national}", numbering.trunk_prefix),
             format!("{}{digits}", numbering.international_prefix),
         ];
-        // An open-ended pattern would send these as local numbers.
+        // Try the forms without a dialling prefix only if the route prepends digits or has a fixed length. An
+        // open-ended route would send them as local numbers.
         if !route.prepend.is_empty() || route.pattern.as_ref().is_some_and(DialPattern::has_fixed_length) {
             forms.extend([national, digits].map(str::to_owned));
         }

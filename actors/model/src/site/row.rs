@@ -18,7 +18,7 @@ pub struct SiteRow {
     pub applied_at: TimeMs,
     pub site: Arc<Site>,
     pub text: String,
-    /// The ownership history of its names.
+    /// Who has owned each agent, queue and client name over time.
     #[serde(rename = "tenures", default, skip_serializing_if = "crate::encoding::is_default")]
     pub ownership_history: Arc<OwnershipHistory>,
     /// The routes to extensions that supervisors have configured.

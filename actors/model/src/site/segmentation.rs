@@ -32,13 +32,13 @@ pub struct SegmentSpec {
     /// Its name in commands and formulas.
     pub name: String,
     pub title: String,
-    /// The membership condition; `None` matches all customers.
+    /// The condition for belonging to the segment; `None` matches all customers.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub when: Option<Formula>,
     /// Keeps only this top percentage of the matching customers, ranked by `by`.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub top_percent: Option<u64>,
-    /// The value that ranks customers for `top_percent`; otherwise it may be empty.
+    /// The computed value by which `top_percent` ranks customers; may be empty without `top_percent`.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub by: String,
     /// The tier of its customers. The first matching segment with a tier wins.

@@ -65,7 +65,7 @@ pub struct SmsSpec {
     pub alphabet: SmsAlphabet,
     /// The form of ids in SMPP receipts.
     pub receipt_ids: ReceiptIds,
-    /// The rate limit, in parts.
+    /// The rate limit, in SMS segments per second.
     #[default(10)]
     pub per_second: u32,
     /// The allowed E.164 prefixes of recipients; empty = all.
@@ -98,7 +98,8 @@ impl SmsSpec {
         !text.is_empty() && self.stop_words.iter().any(|word| normalize(word) == text)
     }
 
-    /// Expands the placeholders that `value` knows, in one pass. Other braces stay, as JSON needs them.
+    /// Expands each placeholder for which `value` returns text, in a single pass. Other braces are left intact, because
+    /// JSON templates contain them.
     pub fn expand(template: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
         let mut pieces = template.split('{');
         let mut text = pieces.next().unwrap_or_default().to_owned();

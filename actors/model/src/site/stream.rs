@@ -22,18 +22,18 @@ pub struct StreamSpec {
     /// The timeout of the handshake. Writes and pings get a multiple of it.
     #[default(5_000)]
     pub timeout_ms: u64,
-    /// Bots: the variables that it may set.
+    /// Bots only: the flow variables that the bot may set.
     pub fields: BTreeSet<String>,
-    /// Bots: the timeout of its first audio; 0 = none.
+    /// Bots only: how long to wait for the bot's first audio; 0 = no timeout.
     #[default(10_000)]
     pub first_audio_ms: u64,
-    /// Bots: its longest silence.
+    /// Bots only: how long the bot may stay silent.
     #[default(60_000)]
     pub idle_ms: u64,
-    /// Bots: the longest session.
+    /// Bots only: the maximum session duration.
     #[default(1_800_000)]
     pub max_ms: u64,
-    /// Listen-only streams: the queues whose recorded calls it gets; empty = all recorded calls.
+    /// Listen-only streams only: the queues whose recorded calls are streamed; empty = all recorded calls.
     pub queues: BTreeSet<QueueName>,
 }
 

@@ -18,14 +18,14 @@ pub struct TranscriptionSpec {
     /// The `model` of each request.
     #[default("whisper-1")]
     pub model: String,
-    /// An ISO 639-1 code; `None` leaves it to the engine.
+    /// An ISO 639-1 language code; `None` lets the transcription engine detect it.
     pub language: Option<String>,
     /// A vocabulary hint.
     pub prompt: Option<String>,
     /// The queues it serves; empty for all calls that no other endpoint serves.
     pub queues: BTreeSet<QueueName>,
     /// Runs of at least this many digits are masked before storage; 0 = none.
-    // The shortest payment card number.
+    // The default is the length of the shortest payment card number.
     #[default(12)]
     pub mask_digits: u32,
     /// The number of recordings transcribed concurrently.
@@ -48,14 +48,14 @@ impl TranscriptionSpec {
     }
 }
 
-/// Phrases that send a call to review.
+/// A keyword rule: phrases that flag a call for quality review.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeywordSpec {
-    /// Any of them matches.
+    /// The rule matches if any of these phrases occurs.
     pub phrases: Vec<String>,
-    /// `None` for either side.
+    /// The speaker who must say the phrase; `None` for either.
     pub speaker: Option<Speaker>,
-    /// Empty for all calls.
+    /// The queues that the rule applies to; empty for all calls.
     pub queues: BTreeSet<QueueName>,
     pub scorecard: Option<String>,
 }
@@ -75,8 +75,9 @@ pub struct ScenarioSpec {
 }
 
 impl Site {
-    /// The endpoint for a recording: one that lists any of its queues, else the one that lists none. With `by_client`,
-    /// a client's call that entered no queue prefers an endpoint of that client's queues to the default.
+    /// The transcription endpoint for a recording: one that lists any of the recording's queues, or else the default
+    /// endpoint, which lists none. With `by_client`, a client's call that entered no queue first tries an endpoint that
+    /// lists one of that client's queues.
     pub fn transcription_for(&self, recording: &RecordingRow, by_client: bool) -> Option<&String> {
         let attribution = recording.attribution();
         let all = || self.transcription.iter();

@@ -140,7 +140,7 @@ pub struct TrunkSpec {
     pub destinations: Vec<WeightedEntry<String>>,
     pub sources: Vec<ipnet::IpNet>,
     /// The channel limit, cluster-wide and for both directions together.
-    // The capacity of an E1.
+    // The default is the capacity of an E1 line.
     #[default(30)]
     pub channels: u32,
     /// The calls-per-second limit for both directions together; 0 is unlimited.
@@ -148,7 +148,7 @@ pub struct TrunkSpec {
     /// The outbound calls-per-second limit; 0 is unlimited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cps_out: u32,
-    /// The network whose service addresses it uses; `None` = by route.
+    /// The network whose service addresses the trunk uses; `None` selects one by IP routing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub network: Option<String>,
     /// How long to wait for any response before failing over to the next destination, in ms.
@@ -159,7 +159,7 @@ pub struct TrunkSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwards_original_caller: bool,
     /// The OPTIONS ping interval, in seconds; 0 disables it.
-    // Two consecutive timeouts detect a dead trunk within 15 s.
+    // With the default, two consecutive timeouts detect a dead trunk within 15 s.
     #[default(10)]
     pub qualify_s: u32,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -175,7 +175,8 @@ pub struct TrunkSpec {
     /// Inbound callers may use outbound routes and call emergency services, like extensions.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub may_dial_out: bool,
-    /// The codecs offered and accepted, in order of preference. If empty, all but Opus, in the other party's order.
+    /// The codecs offered and accepted, in order of preference. If empty, all codecs except Opus are allowed, in the
+    /// other party's order of preference.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub codecs: Vec<Codec>,
     #[serde(rename = "keys", default, skip_serializing_if = "crate::encoding::is_default")]

@@ -21,7 +21,7 @@ pub struct WebhookSpec {
     /// The privacy level of event payloads.
     #[serde(rename = "shows", default, skip_serializing_if = "crate::encoding::is_default")]
     pub privacy: PrivacyLevel,
-    /// Simultaneous requests. Unless it exceeds 1, events keep their total order.
+    /// The maximum number of concurrent requests. Events are delivered strictly in order unless this exceeds 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub concurrency: Option<u32>,
 }

@@ -1,4 +1,5 @@
-//! Dials, agentless time and agent time of a CDR. Reports and statements share these definitions.
+//! Derives dial attempts, agentless call time and agent time from a CDR. Reports and billing statements both use these
+//! definitions.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use crate::statistics::counters::StatsEvent;
 pub struct CampaignCall {
     /// The result when the call ended.
     pub result: DialResult,
-    /// Its campaign runs a flow.
+    /// True if the campaign plays an IVR flow instead of connecting agents.
     pub is_agentless: bool,
     /// It completed a survey within the quotas.
     pub completes_survey: bool,
@@ -37,7 +38,8 @@ impl CdrRow {
         })
     }
 
-    /// The trunk legs to a campaign's callee, as carriers log them: trunk failover adds one, a transfer none.
+    /// The number of trunk legs dialled to a campaign's callee, as a carrier would log them. A trunk failover counts as
+    /// another dial; a transfer does not.
     pub fn dials(&self) -> u64 {
         let answered = self.answered_callee();
         let is_dial = |leg: &LegRow| answered.is_none_or(|answered| leg.id <= answered.id);

@@ -48,7 +48,7 @@ pub struct CountedOutcome {
     pub agent: AgentId,
     /// The queue credited: the one for which the agent answered.
     pub queue: Option<QueueName>,
-    /// The client for which it counts directly, because no client's queue counts it.
+    /// The client credited directly, if the outcome is not already counted in one of a client's queues.
     pub client: Option<ClientName>,
 }
 

@@ -22,7 +22,7 @@ pub const STATS_INTERVAL_MS: u64 = 900_000;
 
 /// The upper bound of the first wait bucket, in ms; see [`wait_bucket_bound_ms`].
 const FIRST_BOUND_MS: u64 = 100;
-/// The bucket bounds within one doubling, in permille.
+/// Multipliers, in permille, that divide each power of two into four logarithmically spaced buckets.
 const STEPS: [u64; 4] = [1_000, 1_189, 1_414, 1_682];
 /// The number of wait histogram buckets; the last holds everything above 93 minutes.
 pub const WAIT_BUCKETS: u8 = 64;
@@ -392,7 +392,8 @@ impl StatsCounters {
         }
     }
 
-    /// Subtracts counts that it includes. If the longest wait was among them, the new maximum comes from the histogram.
+    /// Subtracts `other`, whose counts must be included in `self`. If `other` contains the longest wait, the new
+    /// maximum is estimated from the histogram.
     pub fn subtract(&mut self, other: &Self) {
         self.combine_counters(other, u64::saturating_sub);
         let reduce = |value: &mut u64, by: Option<&u64>| {

@@ -1,8 +1,8 @@
-//! Per-client counters for a queue name that has changed owners.
+//! Per-client counters for a queue that has changed owners.
 //!
-//! A queue's own rows count everything. Under any owner but the first, each fact is also counted in that owner's
-//! [`Subject::PerClient`], and the first owner has the remainder. The split therefore needs no dates, rewrites no rows,
-//! and adds no writes for a queue that stays with its client.
+//! The queue's own counters include all events. While any owner but the first has the queue, each event is also counted
+//! under that owner's [`Subject::PerClient`]. The first owner's share is the total minus those. Splitting the
+//! statistics therefore needs no dates, rewrites no rows, and adds no writes for a queue that stays with one client.
 
 use std::ops::RangeInclusive;
 
@@ -14,12 +14,13 @@ use crate::ids::ClientName;
 /// A client with its ownership generation, which distinguishes clients that reuse a name. `None` is no client.
 pub type QueueOwner = Option<(ClientName, u64)>;
 
-/// The owners of a queue name. A removed queue keeps its last one.
+/// The successive owners of a queue name. A removed queue keeps its last owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueOwners {
     /// The site version that first moved or removed the queue.
     pub since_version: u64,
-    /// Each change's first id and new owner. The position of an owner's first period is its owner index.
+    /// For each ownership period, the first id minted in it and its owner. An owner is identified by the index of its
+    /// first period, the "owner index".
     periods: Vec<(u64, QueueOwner)>,
 }
 
@@ -48,8 +49,8 @@ impl QueueOwners {
         self.owner_index_at(u64::MAX)
     }
 
-    /// The owner index for a call that spans `ids`: its client's if that owned the queue meanwhile, else the last
-    /// owner's.
+    /// The owner index for a call that spans `ids`: that of the call's client if it owned the queue at any point in
+    /// that span, or else that of the last owner in the span.
     pub fn owner_index_during(&self, ids: RangeInclusive<u64>, client: Option<&ClientName>) -> usize {
         let started = |id: u64| self.periods.partition_point(|period| period.0 <= id);
         let span = started(*ids.start()).saturating_sub(1)..started(*ids.end());
@@ -62,7 +63,7 @@ impl QueueOwners {
         self.periods.get(owner_index)?.1.as_ref().map(|owner| &owner.0)
     }
 
-    /// The owner indexes that have rows: all but the first.
+    /// The indexes of the owners that have their own counter rows, which is every owner but the first.
     pub fn stored_owner_indexes(&self) -> impl Iterator<Item = usize> {
         let later = self.periods.iter().enumerate().skip(1);
         later.filter_map(|(at, period)| self.owner_index(&period.1).filter(|owner_index| *owner_index == at))

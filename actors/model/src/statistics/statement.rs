@@ -83,7 +83,7 @@ pub struct BillingTerms {
     pub version: u64,
     /// The client's configuration at that time.
     pub client: ClientSpec,
-    /// The parts of the site that rating needs.
+    /// A partial site with only the numbering plan and tariff, which are needed to price calls.
     site: Site,
     /// The queues of other clients.
     foreign_queues: BTreeSet<QueueName>,
@@ -160,7 +160,7 @@ impl BillingTerms {
     pub fn rated_number<'r>(row: &'r CdrRow, leg: &'r LegRow) -> Option<&'r str> {
         let number = match leg.transport_role() {
             LegRole::Trunk(_, number) => number.as_str(),
-            // The customer of a callback becomes the caller on answering.
+            // In a callback, the customer's leg takes the caller role once it is answered.
             LegRole::Caller if row.trunk.is_some() => row.from.as_str(),
             _ => return None,
         };
@@ -194,7 +194,7 @@ fn billable_minutes(ms: u64) -> u64 {
     ms.div_ceil(MINUTE_MS).max(1)
 }
 
-/// How a caller left the queues. The first answer is final.
+/// How a caller left the queues. Once the call is answered, later queue exits are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum QueueExit {
     Answered,
@@ -344,7 +344,7 @@ impl Charge {
     }
 }
 
-/// The two terms of the average handling time (AHT), as queue statistics count them.
+/// The numerator and denominator of the average handling time (AHT), counted as in queue statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboundWork {
     /// Answers by agents.
@@ -373,7 +373,7 @@ pub struct Statement {
     #[serde(rename = "agreed")]
     pub sla: SlaSpec,
     pub currency: String,
-    /// The work in the client's queues; `None` in a statement of feature level 1.
+    /// The answers and handling time in the client's queues; `None` in a statement issued at feature level 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inbound: Option<InboundWork>,
     /// The conversations in its queues.
@@ -529,7 +529,7 @@ impl StatementBuilder {
                 // Charged once, in `finish`.
                 PricedUnit::Month => 0,
                 PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
-                // These need no contact.
+                // Charged in `add`, whether or not the call reached an agent.
                 PricedUnit::Dial | PricedUnit::AgentlessMinute | PricedUnit::Survey | PricedUnit::AgentHour => 0,
                 // Internal costs, which are never billed to a client.
                 PricedUnit::AgentMinute
@@ -537,7 +537,7 @@ impl StatementBuilder {
                 | PricedUnit::InboundMinute
                 | PricedUnit::TrunkRental(_) => 0,
             };
-            // An unused superseded price gets no line item.
+            // Skip zero quantities, so that a superseded price that was never used gets no line item.
             if units > 0 {
                 self.charge(&price.per, price.amount, units);
             }
@@ -558,8 +558,8 @@ impl StatementBuilder {
         *sum = sum.saturating_add(units);
     }
 
-    /// Builds the statement. `last` is the terms at the end of the month, or the current ones, and sets the monthly
-    /// fees.
+    /// Builds the statement. `last` holds the terms in effect at the end of the month, or the current terms if the
+    /// month is not over, and determines the monthly fees.
     pub fn finish(mut self, last: &BillingTerms) -> Statement {
         for price in &last.client.prices {
             let months = u64::from(price.per == PricedUnit::Month);
@@ -571,7 +571,7 @@ impl StatementBuilder {
         for (price, ms) in std::mem::take(&mut self.agents_ms) {
             self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));
         }
-        // Rounded down, so that all clients together pay for no more than was worked.
+        // Rounded down, so that the hours billed to all clients never exceed the hours worked.
         for (price, ms) in std::mem::take(&mut self.billable_ms) {
             self.charge(&PricedUnit::AgentHour, price, ms / MILLIHOUR_MS);
         }

@@ -42,7 +42,7 @@ impl Site {
 pub struct CanaryRow {
     pub tenant: TenantId,
     pub name: String,
-    /// The candidate. A rollback holds until the site names another.
+    /// The candidate menu or flow. A rollback stays in effect until the site configures a different candidate.
     pub script: Script,
     /// Identifies the run; calls of an earlier one are not counted.
     pub run: u64,
@@ -57,7 +57,7 @@ impl CanaryRow {
         if is_candidate { &mut self.candidate } else { &mut self.baseline }
     }
 
-    /// The tag of a call that was assigned to one version. After a rollback, every call gets the baseline.
+    /// Builds the tag that records which version a call was assigned. After a rollback, every call gets the baseline.
     pub fn mark(&self, spec: &CanarySpec, is_selected: bool) -> CanaryMark {
         let is_candidate = is_selected && self.rollback.is_none();
         let script = if is_candidate { &spec.candidate } else { &spec.baseline };
@@ -74,19 +74,19 @@ impl CanaryRow {
     pub fn takes_next(&self, spec: &CanarySpec, caller: Option<&str>) -> bool {
         let bucket = match caller.filter(|_| spec.is_sticky) {
             Some(caller) => hash_u64(format!("{}\n{caller}", self.name).as_bytes()),
-            // Spreads the share evenly, and exactly over any 100 calls.
+            // Spaces the candidate's calls evenly, so that any 100 consecutive calls contain exactly `percent` of them.
             None => (self.baseline.calls + self.candidate.calls) * spec.percent,
         };
         bucket % 100 < spec.percent
     }
 }
 
-/// The calls that one version got.
+/// The calls that were routed to one version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cohort {
-    /// Including active ones.
+    /// The number of calls, including those still in progress.
     pub calls: u64,
-    /// By target: the last full sample and the current one.
+    /// For each target, the last completed sample and the one being collected.
     pub samples: BTreeMap<String, (Sample, Sample)>,
 }
 
@@ -137,7 +137,8 @@ pub struct CanaryChoice {
     pub is_reached: bool,
 }
 
-/// The version of `script` that a caller gets. A candidate can fall back to its own baseline.
+/// The version of `script` that a caller gets. A candidate that routes to its own baseline gets the baseline, so that
+/// it can use it as a fallback.
 pub(crate) fn version_of(choices: &mut [CanaryChoice], from: Option<&Script>, script: Script) -> Script {
     let mut choices = choices.iter_mut();
     let Some(choice) = choices.find(|choice| choice.baseline == script && from != Some(&choice.candidate)) else {

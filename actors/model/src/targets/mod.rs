@@ -1,7 +1,7 @@
-//! Targets (KPI goals with an owner) and the IVR canaries that they guard.
+//! Targets (KPI goals with an owner), and IVR canary releases, which are rolled back if they miss a target.
 //!
-//! Days depend on the time zone, which `apply` does not know, so the leader measures them and commits the result.
-//! Canaries are measured and rolled back in `apply`.
+//! Day boundaries depend on the time zone, which the state machine does not know, so the leader runs the daily checks
+//! and commits their results. Canaries are measured and rolled back by the state machine itself.
 
 pub mod canary;
 pub mod metric;
@@ -31,11 +31,11 @@ pub struct TargetSpec {
     pub drivers: Vec<Driver>,
 }
 
-/// The part of a target that decides its result.
+/// The settings that determine whether a target is met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Goal {
     pub metric: Metric,
-    /// The worst value that still meets it.
+    /// The threshold: the worst value that still meets the goal.
     pub permille: u64,
     /// Queues that are measured together; empty for all.
     pub queues: BTreeSet<QueueName>,
@@ -48,12 +48,12 @@ pub struct Goal {
 }
 
 impl Goal {
-    /// True if this queue, or work outside queues, is measured.
+    /// True if the goal includes this queue; `None` stands for work outside any queue.
     pub fn covers(&self, queue: Option<&QueueName>) -> bool {
         self.queues.is_empty() || queue.is_some_and(|queue| self.queues.contains(queue))
     }
 
-    /// `None` if the sample is too small.
+    /// Whether the measurement meets the goal; `None` if the sample is too small.
     pub fn is_met(&self, measured: Measurement) -> Option<bool> {
         let value = measured.permille.filter(|_| measured.sample >= self.min_sample)?;
         Some(if self.metric.has_ceiling() { value <= self.permille } else { value >= self.permille })
@@ -116,7 +116,7 @@ pub struct TargetRow {
     pub name: String,
     /// The end of the last checked day.
     pub checked_to: TimeMs,
-    /// The last check, except that one with too small a sample does not replace a breach.
+    /// The latest check. A check whose sample is too small does not overwrite an earlier breach.
     pub check: TargetCheck,
     /// When `check` was committed, if it is a breach.
     pub breached_at: Option<TimeMs>,

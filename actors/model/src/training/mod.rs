@@ -1,7 +1,7 @@
 //! Training calls: a scripted caller rings a trainee.
 //!
-//! Such a call writes no CDR and emits no `call.*` event. Statistics, statements, timelines and CRM write-back
-//! all derive from those, so none of them needs a filter.
+//! A training call writes no CDR and emits no `call.*` event. Statistics, statements, timelines and CRM write-back are
+//! all derived from CDRs and events, so none of them needs to filter out training calls.
 
 mod stages;
 

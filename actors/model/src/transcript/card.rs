@@ -1,7 +1,7 @@
-//! Masks payment card data in transcripts: the number, the expiry date and the security code.
+//! Masks payment card data in transcripts: the card number, the expiry date and the security code.
 //!
-//! The last two look like any date or number, so they are detected by nearby cue phrases. When in doubt, they are
-//! masked.
+//! Expiry dates and security codes look like any other date or number, so they are detected by nearby cue phrases.
+//! Ambiguous values are masked.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,17 +9,17 @@ use std::ops::Range;
 use super::phrase_match::{FILLERS, apply_masks, digit_runs, digits_in, fold, is_listed, tokens};
 use super::{Speaker, Utterance};
 
-// Lists of phrases are separated by commas. Each Chinese character is a word.
+// Phrases in these lists are separated by commas, and words by spaces. Each Chinese character counts as a word.
 const CARD: &str = "card,cards,visa,mastercard,amex,american express,unionpay,卡,银 联,銀 聯";
 const CODE: &str = "security code,security number,security digits,card code,card verification,\
     cvv,cvc,cvn,ccv,csc,cv,c v v,c v c,安 全 码,安 全 碼";
-/// These announce the security code only near the mention of a card.
+/// Phrases that indicate a security code only if a card is mentioned nearby.
 const CODE_NEAR_CARD: &str = "verification code,verification number,the code,and code,digit code,cid,the back,\
     three digit,three digits,3 digit,3 digits,on the front,signature strip,背 面,三 位,3 位,验 证 码,驗 證 碼,校 验 码";
 const EXPIRY: &str = "expiry,expiration,expire,expires,expired,expiring,exp,valid thru,valid through,valid until,\
     valid till,valid to,good thru,good through,good until,end date,date on the card,date on your card,\
     有 效,到 期,过 期,過 期,失 效";
-/// Other things that expire.
+/// Things other than cards that have an expiry date.
 const NOT_A_CARD: &str = "contract,warranty,guarantee,subscription,membership,policy,plan,offer,quote,trial,voucher,\
     coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证";
 /// A number shortly after one of these is not card data.
@@ -29,19 +29,19 @@ const MONTHS: &str = "january february march april june july august september oc
     jan feb mar apr jun jul aug sep sept oct nov dec";
 /// Words within a spoken expiry date.
 const DATE_WORDS: &str = "slash stroke of the month year is 年 月 份 斜 杠";
-/// Words that lead to a correction or a read-back.
+/// Words that introduce a correction or a read-back of a number.
 const REPEAT_WORDS: &str = "no not wait actually i mean meant make so that it s was did you say said have got just \
     to let me confirm repeat read back again thanks thank 不 错 了 应 该 您 你 说 我 确 认 重 复 一 下";
 
-/// A security code has three digits, and so has the shortest expiry date.
+/// The minimum digits in a security code or expiry date.
 const VALUE_DIGITS_MIN: usize = 3;
-/// As in `12/2029`.
+/// The maximum digits in an expiry date, as in `12/2029`.
 const EXPIRY_DIGITS_MAX: usize = 6;
-/// Words between a question and its answer: time to fetch the card.
+/// The maximum number of words between a question and its answer, which allows time to fetch the card.
 const ANSWER_WORDS: usize = 40;
-/// About a minute of speech.
+/// How many words away a mention of a card still counts as context: about a minute of speech.
 const CONTEXT_WORDS: usize = 150;
-/// The length of an interjection, or the distance of a noun from its verb.
+/// How many words count as adjacent: the length of a short interjection, or the distance between a noun and its verb.
 const NEAR_WORDS: usize = 4;
 
 /// Masks runs of at least `digits_min` digits, and expiry dates and security codes; 0 masks nothing.
@@ -67,7 +67,7 @@ struct Word {
     bytes: Range<usize>,
     speaker: Speaker,
     text: String,
-    /// The digits that it stands for; two for a month.
+    /// The number of digits that the word represents; 2 for a month name.
     digits: usize,
 }
 
@@ -81,7 +81,7 @@ impl Word {
     }
 }
 
-/// A number or date of one speaker, as indexes of words. It may span utterances.
+/// A number or date spoken by one speaker, as indexes into the dialogue's words. It may span utterances.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SpokenNumber {
     last: usize,
@@ -90,7 +90,7 @@ struct SpokenNumber {
     words: Vec<usize>,
 }
 
-/// The words of both speakers in order, and the numbers among them by their last word.
+/// The words of both speakers in order, and the numbers that they contain, sorted by their last word.
 struct Dialogue {
     words: Vec<Word>,
     numbers: Vec<SpokenNumber>,
@@ -144,7 +144,8 @@ impl Dialogue {
         }
         for cue in everywhere(CODE).chain(everywhere(CODE_NEAR_CARD).filter(is_near_card)) {
             found.extend(self.stated_before(&cue));
-            // One question may ask for both.
+            // One question may ask for both the expiry date and the security code, so skip an answer that is only the
+            // expiry date.
             found.extend(
                 self.answers(cue.end).find(|number| number.digits > EXPIRY_DIGITS_MAX || !expiries.contains(number)),
             );
@@ -187,7 +188,7 @@ impl Dialogue {
         })
     }
 
-    /// The number in "737 is the security code" or "737 on the back".
+    /// The number spoken just before a cue, as in "737 is the security code" or "737 on the back".
     fn stated_before(&self, cue: &Range<usize>) -> Option<&SpokenNumber> {
         let mut near = self.numbers_from(cue.start.saturating_sub(NEAR_WORDS), NEAR_WORDS);
         near.find(|number| {
@@ -197,7 +198,7 @@ impl Dialogue {
         })
     }
 
-    /// True for a read-back or a correction.
+    /// True if `later` is a read-back or a correction of `number`.
     fn repeats(&self, number: &SpokenNumber, later: &SpokenNumber) -> bool {
         let text =
             |number: &SpokenNumber| -> String { number.words.iter().map(|at| self.words[*at].text.as_str()).collect() };
@@ -207,7 +208,8 @@ impl Dialogue {
     }
 }
 
-/// A number ends at its speaker's next ordinary word, or when the other speaker says more than an interjection.
+/// Groups a speaker's digit words into numbers. A number ends at that speaker's next ordinary word, or when the other
+/// speaker says more than an interjection.
 fn spoken_numbers(words: &[Word], speaker: Speaker) -> Vec<SpokenNumber> {
     let (mut numbers, mut open, mut interjected) = (Vec::new(), None, 0);
     for (at, word) in words.iter().enumerate() {

@@ -40,7 +40,7 @@ pub struct TranscriptRow {
     pub pending_at: Option<String>,
     /// Why the last job failed.
     pub error: Option<String>,
-    /// In order of their start. They survive a later job that fails.
+    /// The utterances, ordered by start time. They are kept if a later transcription job fails.
     pub utterances: Vec<Utterance>,
     /// The keyword rules that matched.
     pub keywords: Vec<String>,
@@ -83,7 +83,8 @@ pub enum TranscriptChange {
     Done {
         /// Already masked.
         utterances: Vec<Utterance>,
-        /// Matched by the proposer, because Unicode tables differ between versions.
+        /// Matched by the proposing node rather than the state machine, because Unicode tables differ between software
+        /// versions.
         keywords: KeywordHits,
     },
     Failed(String),

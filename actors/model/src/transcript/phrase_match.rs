@@ -1,4 +1,4 @@
-//! Phrase matching and digit masking in transcripts. `apply` uses neither.
+//! Phrase matching and digit masking in transcripts. Neither runs in the replicated state machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -15,10 +15,10 @@ const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen se
 pub(super) const FILLERS: &str = "and then dash hyphen space thousand uh um er erm ah mm hmm ok okay yes yeah yep right sorry \
     百 千 嗯 啊 呃 哦 对 對 好 是 的 然 后 後";
 
-/// Chinese has no spaces, so only these keep the characters of two sentences from forming a word.
+/// Chinese sentence terminators. Chinese has no spaces, so without these a phrase could match across two sentences.
 const SENTENCE_ENDS: [char; 4] = ['。', '！', '？', '；'];
 
-/// Words to mask: the utterance and start of each, with its end and the number of asterisks.
+/// The words to mask: maps (utterance index, start offset) to (end offset, number of asterisks).
 pub(super) type Masks = BTreeMap<(usize, usize), (usize, usize)>;
 
 /// A word or phrase. Case, punctuation and character width are ignored; a trailing `*` matches any word ending.
@@ -38,12 +38,12 @@ impl Phrase {
         (pattern.len() > 1).then_some(Self { pattern, spans_sentences: text.contains(SENTENCE_ENDS) })
     }
 
-    /// Its folded tokens.
+    /// The phrase's normalised words.
     pub fn words(&self) -> impl Iterator<Item = &str> {
         self.pattern.split(' ').filter(|word| !word.is_empty())
     }
 
-    /// True if its last word may continue.
+    /// True if the last word is matched as a prefix, because the phrase ended in `*`.
     pub fn is_prefix(&self) -> bool {
         !self.pattern.ends_with(' ')
     }
@@ -79,7 +79,7 @@ impl Phrase {
 pub struct TranscriptTokens<'u> {
     /// The normalised tokens, each delimited by spaces.
     text: String,
-    /// Each utterance, with its end in the text.
+    /// Each utterance, with its end offset in `text`.
     ends: Vec<(usize, &'u Utterance)>,
 }
 
@@ -168,7 +168,8 @@ pub(super) fn is_listed(list: &str, word: &str) -> bool {
     list.split(' ').any(|item| item == word)
 }
 
-/// Byte ranges of the words. In scripts without spaces (Thai, kana, Han), each character is one.
+/// The byte ranges of the words in a text. In scripts without spaces (Thai, kana, Han), each character counts as a
+/// word.
 pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     let (mut tokens, mut is_in_word) = (Vec::<Range<usize>>::new(), false);
     for (at, c) in text.char_indices() {

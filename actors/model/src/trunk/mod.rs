@@ -52,7 +52,7 @@ pub struct TrunkRow {
     /// most [`limits::EMERGENCY_PREEMPTIONS`].
     #[serde(rename = "cleared", default, skip_serializing_if = "crate::encoding::is_default")]
     pub preemptions: Vec<TimeMs>,
-    /// Until then its calls may be spoofed: some of our responses got no ACK.
+    /// Calls from this trunk are treated as possibly spoofed until this time, because some of our responses got no ACK.
     #[serde(rename = "doubted_until", default, skip_serializing_if = "crate::encoding::is_default")]
     pub suspect_until: TimeMs,
 }
@@ -178,16 +178,16 @@ impl TrunkRow {
 /// True if the status means that the carrier rejected our call, rather than that the callee is busy, unavailable,
 /// unknown or declining.
 ///
-/// 408 is not a rejection in either sense: a carrier sends it when the callee does not answer in time, and we record it
-/// when the destination does not respond at all (see [`Destination::status`]).
+/// 408 never counts as a rejection. Either the carrier sent it because the callee did not answer in time, or we
+/// recorded it because the destination did not respond at all (see [`Destination::status`]).
 pub fn is_carrier_rejection(status: u16) -> bool {
     let is_callee_status = matches!(status, 404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607);
     status >= 400 && !is_callee_status
 }
 
-/// True if the call should fail over to another destination or carrier: this one timed out, failed, or rejected us
-/// rather than the callee. Carriers use 401, 403 and 407 for our account or caller ID. A looping call (482, 483) is not
-/// retried.
+/// True if the call should fail over to another destination or carrier, because this one timed out, failed or refused
+/// the call. That includes 401, 403 and 407, with which carriers reject our account or caller ID. A looping call
+/// (482, 483) is not retried.
 pub fn is_failover_status(status: u16) -> bool {
     status == 408 || is_carrier_rejection(status) && !matches!(status, 482 | 483)
 }

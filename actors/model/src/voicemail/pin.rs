@@ -1,4 +1,5 @@
-//! Voicemail PINs that are set by phone. The digits stay on the call's node: only a hash or a verdict is committed.
+//! Voicemail PINs that are set by phone. The digits never leave the node that handles the call: only a hash or the
+//! result of the comparison is committed.
 
 use std::ops::RangeInclusive;
 

@@ -52,17 +52,17 @@ pub enum VoicemailPrompt {
     Operator,
     /// The recording had no speech, and was discarded.
     Silent,
-    /// The digit that keeps a message.
+    /// Announces the digit that keeps a message from expiring.
     KeepChoice,
     /// The message will not expire.
     Kept,
-    /// The digit for the options menu.
+    /// Announces the digit that opens the options menu.
     OptionsChoice,
     /// The options menu.
     Options,
     /// A reminder of the temporary greeting.
     TemporaryActive,
-    /// The digit that deletes the temporary greeting.
+    /// Announces the digit that deletes the temporary greeting.
     TemporaryChoice,
     /// Asks for a new PIN.
     NewPin,

@@ -15,8 +15,8 @@ use strowger_model::trunk::splitmix64;
 use crate::State;
 
 impl State {
-    /// True if a caller can be called back: an authenticated extension, or a trunk caller with a routable number.
-    /// Caller ID can be spoofed, and we pay for the call.
+    /// True if a caller can be called back: an authenticated extension, or a trunk caller with a routable number. Other
+    /// callers are excluded because caller ID can be spoofed, and the callback is at our expense.
     pub fn is_caller_dialable(&self, tenant: &TenantId, from: &Caller, rule: &Callback) -> bool {
         if from.extension.is_some() {
             return true;
@@ -72,8 +72,9 @@ impl State {
         })
     }
 
-    /// Picks the held service address from which to originate a call; `None` if no node can dial now. The choice is
-    /// uniform, even if calls arrive at regular log intervals.
+    /// Picks the service address, and the node that holds it, from which to originate a call; `None` if no node can
+    /// dial now. The log index is hashed, so that the choice stays uniform even if calls arrive at regular log
+    /// intervals.
     pub fn pick_anchor(&self) -> Option<Anchor> {
         self.pick_anchor_where(|_| true)
     }
@@ -89,7 +90,8 @@ impl State {
             held.retain(|anchor| !is_draining(anchor));
         }
         held.retain(|(.., node)| admits(*node));
-        // Dial attempts cannot move, so a stream of them would delay a failback for ever.
+        // Avoid addresses that are due to fail back. A call that is still dialling cannot move, so a steady stream of
+        // them would delay the failback indefinitely.
         let is_due = |(address, ..): &Anchor| self.meta.failbacks.is_due(*address, self.meta.now);
         if held.iter().all(is_due) {
             held.truncate(1);

@@ -48,21 +48,21 @@ impl LiveWaitReason<'_> {
 }
 
 impl State {
-    /// The arrival order, wait start and priority that put this caller at the head of the queue.
+    /// The arrival order, wait start time and priority that this caller needs in order to be first in the queue.
     pub fn head_position(&self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs, i64)> {
         let call = self.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone());
         let (mut since, mut priority) = (call.started_at, call.priority);
         for entry in self.waiting_calls(&key).filter_map(|other| other.queue_entry.as_ref()) {
             since = since.min(entry.since);
-            // A tie goes to the earlier call.
+            // Equal priorities are served in arrival order, so overtaking an earlier call takes one more point.
             let lead = i64::from(!entry.is_failover_requeue && entry.order < id.0);
             priority = priority.max(entry.priority.saturating_add(lead));
         }
         Some((id.0, since, priority))
     }
 
-    /// A queue's waiting callers in service order, barring higher-priority arrivals.
+    /// A queue's waiting callers in the order in which they will be served, unless a higher-priority caller arrives.
     pub fn callers_in_order(&self, queue: &TenantKey<QueueName>) -> Vec<&CallRow> {
         let Some(spec) = self.queue_spec(queue) else {
             return Vec::new();

@@ -60,8 +60,9 @@ impl State {
         queue_entry.map_or(&[], |queue_entry| &queue_entry.skipped_agents)
     }
 
-    /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's rule
-    /// relaxes, and while no working agent has it, so that it never strands a caller.
+    /// Returns a predicate that tests an agent for the skill that an IVR flow set on this call or callback. So that no
+    /// caller is stranded, the skill is waived once the queue's first relax step applies, and while no working agent
+    /// has it.
     pub fn skill_filter<'s>(&'s self, pool: &'s AgentPool, work_item: CallId) -> impl Fn(&AgentId) -> bool + 's {
         let callback = self.queued_callback(work_item).map(|row| &row.data);
         let data = callback.or_else(|| Some(&self.calls.get(&work_item)?.data));
@@ -87,7 +88,7 @@ impl State {
         // Agents who missed the caller get another offer only once every working agent has missed it.
         let may_reoffer =
             !skipped.is_empty() && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
-        // A conversation does not depend on a registration that may just have expired.
+        // Conversations need no phone, so they skip the check for a registration that has just expired.
         let is_conversation = self.conversations.contains_key(&InteractionId(work_item.0));
         let bound = |rank: AgentRank| (rank, AgentId::from(""));
         let next_penalty = move |min: u32| {
@@ -116,7 +117,8 @@ impl State {
     pub fn is_callback_window_open(&self, queue: &TenantKey<QueueName>) -> bool {
         let rule = self.queue_spec(queue);
         if rule.is_some_and(|spec| spec.treatment.callback.is_none()) {
-            // Callbacks from outage mode need no settings. All others of this queue are suspended.
+            // A queue without callback settings can still hold callbacks requested in outage mode, which are dialled
+            // from feature level 2. Its other callbacks are suspended.
             return self.has_level(2);
         }
         let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());

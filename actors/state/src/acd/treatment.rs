@@ -74,8 +74,8 @@ impl State {
     }
 
     /// The estimated wait in ms at a queue position, for a caller with this arrival order; see
-    /// [`WaitEstimator::expected_ms`]. Earlier callers in other queues count in proportion to the shared agents. `None`
-    /// until a call has ended, or while no agent is working.
+    /// [`WaitEstimator::expected_ms`]. Earlier callers in other queues are weighted by the fraction of those queues'
+    /// agents that this queue shares. `None` until a call has ended, or while no agent is working.
     pub fn estimated_wait_ms(&self, queue: &TenantKey<QueueName>, order: u64, position: u64) -> Option<u64> {
         let estimator = self.estimator(queue)?;
         let service_ms = estimator.mean_service_ms()?;

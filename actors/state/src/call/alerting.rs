@@ -15,7 +15,8 @@ impl State {
         self.alerting(call, role, |alerting| alerting.name_prefix.as_deref()).unwrap_or_default()
     }
 
-    /// A setting of the ring group, else of the number that the call was transferred to, else of the dialled number.
+    /// Looks up an alerting setting: first on the ring group, then on the number that the call was transferred to, then
+    /// on the dialled number.
     fn alerting(&self, call: &CallRow, role: &LegRole, setting: fn(&Alerting) -> Option<&str>) -> Option<&str> {
         let is_called =
             matches!(role, LegRole::Extension(_) | LegRole::Agent(_)) && (call.is_ringing() || call.is_waiting());

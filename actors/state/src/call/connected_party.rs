@@ -89,7 +89,8 @@ impl State {
     }
 
     /// The party that a leg's phone is connected to or calling. `None` if the leg is not an internal phone, or if
-    /// several parties are ringing or connected. A monitoring notice always yields a party.
+    /// several parties are ringing or connected. If the phone must show that it is being monitored, one of the parties
+    /// is returned even then.
     pub fn connected_party(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         self.connected_party_update(None, call, leg)
     }
@@ -143,8 +144,8 @@ impl State {
         })
     }
 
-    /// The connected party that the previous owner sent to a leg's phone before this node resumed the leg. `None` if
-    /// the phone may not have it: it is not connected, or has only just been.
+    /// The connected party that the call's previous owner node sent to a leg's phone before this node resumed the leg.
+    /// `None` if the phone may not have received it, because the call is not connected or has only just connected.
     pub fn connected_party_before_resume(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         let is_settled = |at: TimeMs| self.meta.now.since(at) >= limits::CONNECTED_ID_SETTLE_MS;
         let is_connected =
@@ -155,7 +156,7 @@ impl State {
         is_known.then(|| self.connected_party(call, leg)).flatten()
     }
 
-    /// The served party, as presented to phones.
+    /// The party on whose behalf phones are ringing, as presented to those phones.
     pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
         // A consulted party sees the one who is consulting.
         let consulting = call.consulting_leg().and_then(|leg| call.leg(leg));
@@ -196,7 +197,7 @@ impl State {
         let is_dialling = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
         let is_trunk = matches!(role, LegRole::Trunk(..));
         let from = if is_trunk { self.served_party(call) } else { self.presented_served_party(call) };
-        // The customer of a callback sees the number that was dialled in the first call.
+        // In a callback, the customer sees the number that they originally dialled.
         let number = if is_dialling { &call.to } else { &from.number };
         // On a trunk, a forwarded call presents the forwarding extension, because carriers reject numbers that we do
         // not own.

@@ -50,8 +50,8 @@ impl State {
         self.joined.get(&leg).copied()
     }
 
-    /// True if a leg's far end is also in another call. It may be about to complete a transfer, so this leg's end
-    /// implies nothing for the other parties until it is committed.
+    /// True if the party on this leg also has another call. That party may be about to complete a transfer, so the
+    /// other parties must not react to this leg ending until that is committed.
     pub fn is_in_other_call(&self, call: &CallRow, leg: LegId) -> bool {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);

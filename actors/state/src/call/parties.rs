@@ -1,4 +1,5 @@
-//! The parties of a call: the served party, and the far end of each leg.
+//! Identifies the parties of a call: the far end of each leg, and the "served" party, on whose behalf the call is being
+//! routed.
 
 use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantId, TenantKey, TrunkName};
@@ -45,7 +46,7 @@ impl State {
         }
     }
 
-    /// The party on whose behalf phones ring and queues route.
+    /// The party on whose behalf the call is being routed or queued: the caller, or the latest transferee.
     pub fn served_party(&self, call: &CallRow) -> Caller {
         let first = call.caller().filter(|leg| call.is_served_leg(leg));
         first.map_or_else(|| call.from.clone(), |leg| self.party_at(call, leg))

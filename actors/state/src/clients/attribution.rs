@@ -14,8 +14,9 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// A live call's attribution for supervision. Its handling queues also include that of a callback being dialled, of
-    /// an outage notice, and of a campaign whose call stores none.
+    /// A live call's attribution, used to decide who may supervise it. Beyond the call's own queues, it includes the
+    /// queue of a callback being dialled, the queue reached by an outage notice, and the campaign's configured queue if
+    /// the call stores none.
     pub fn live_attribution<'s>(&'s self, call: &'s CallRow) -> Attribution<'s> {
         let mut attribution = call.attribution();
         let callback = call.callback.and_then(|id| self.callbacks.get(&id));
@@ -27,7 +28,7 @@ impl State {
         attribution
     }
 
-    /// The row of a call's recording, with the client and the receiving agents that its CDR gets.
+    /// Builds the row of a call's recording, attributed to the same client and agents as the call's CDR.
     pub fn attributed_recording(&self, call: &CallRow, ended_at: Option<TimeMs>) -> Option<RecordingRow> {
         let mut row = RecordingRow::for_call(call, ended_at)?;
         // The first participant's queue, agent and client must not gain access to a whole conference.
@@ -60,7 +61,8 @@ impl State {
             return self.last_client(tenant, last);
         }
         if let Some(call) = self.calls.get(&id) {
-            // An agent's leg outlasts a transfer to another queue.
+            // An agent can still be on the call after transferring it to another queue, so use the queue that the agent
+            // answered for.
             let agent_queue = agent.and_then(|agent| call.period_of(agent, self.meta.now).queue);
             return match agent_queue {
                 Some(queue) => self.client_in_queue(call, Some(&queue)),
@@ -72,8 +74,8 @@ impl State {
         self.queue_client(tenant, queue).or(cdr.client)
     }
 
-    /// The DNC list that takes an opt-out made in this call; `None` is the global one, which also
-    /// takes those of calls that involve two clients. A campaign call's opt-out always follows the campaign's client.
+    /// The DNC list to which an opt-out made in this call is added; `None` is the global list. The global list is also
+    /// used if the call involves two clients. A campaign call always uses the list of the campaign's client.
     pub fn dnc_list_of_call(
         &self,
         rows: &(impl RowsRead + ?Sized),

@@ -72,8 +72,9 @@ impl State {
         sites.any(|site| site.failover == FailoverMode::Reinvite && site.service_addresses.contains(&address))
     }
 
-    /// True if far ends are known to reach a node at this address. Where addresses cannot move, the next holder of a
-    /// dead node's address reports within seconds that it cannot take it over.
+    /// True if remote peers are known to be able to reach a node at this address. If addresses cannot move between
+    /// hosts, a dead node's address counts only after a settling time, which gives its next holder time to report that
+    /// it cannot take the address over.
     pub fn is_address_reachable(&self, address: IpAddr) -> bool {
         let row = self.addresses.get(&address);
         let row = row.filter(|row| row.holder.is_some() && row.holder_error.is_none());
@@ -96,7 +97,7 @@ impl State {
         if !is_owner_down || held.iter().any(is_staying) {
             held.retain(is_staying);
         }
-        // The rest of a failed node's zone may be dead too.
+        // Prefer another zone, since the other nodes in a failed node's zone may be down too.
         let is_draining = !is_owner_down && self.nodes.get(&owner).is_some_and(|node| node.is_leaving());
         let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, owner);
         if !is_draining && held.iter().any(is_remote) {
@@ -116,7 +117,7 @@ impl State {
     /// The node that hangs up an orphaned leg, and the address it sends from.
     pub fn orphaned_leg_owner(&self, row: &OrphanedLegRow) -> Option<(NodeId, IpAddr)> {
         if let Some(call) = self.calls.get(&row.call) {
-            // The owner rings the same parties again, and must first cancel the old attempt.
+            // The call's owner will ring the same parties again, so it must first cancel the old attempt.
             return Some((call.owner, call.address));
         }
         let holder = self.holder(row.address);

@@ -1,4 +1,6 @@
-//! Queries about address groups: where a call is anchored, and which addresses its legs can use.
+//! Queries about address groups: service addresses on different networks that are placed on one node. Each group has a
+//! lead address, which the others follow. A call is anchored at one address, and its legs can use any member of that
+//! group.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -9,7 +11,7 @@ use strowger_model::cluster::address::AddressRow;
 use crate::State;
 
 impl State {
-    /// True once the site has had several networks.
+    /// True if service addresses have been grouped, which happens once the site has had several networks.
     pub fn has_groups(&self) -> bool {
         self.addresses.values().any(|row| row.membership.is_some())
     }
@@ -18,7 +20,8 @@ impl State {
         self.addresses.values().any(|row| row.network() > 0)
     }
 
-    /// The address that anchors new calls to this one: its lead, unless they fail over separately.
+    /// The address at which to anchor a new call that arrives at `address`: the lead of its group, or `address` itself
+    /// if the two fail over separately.
     pub fn primary_address(&self, address: IpAddr) -> IpAddr {
         let Some(row) = self.addresses.get(&address) else {
             return address;
@@ -27,7 +30,8 @@ impl State {
         if row.membership.is_none() || self.moves_with(address, lead) { lead } else { address }
     }
 
-    /// The address whose failover moves the calls at this one. Regrouping leaves calls anchored at followers.
+    /// The address whose failover also moves the calls anchored at `address`. The two differ if regrouping has made
+    /// `address` a follower while it still had calls.
     pub fn placement_lead(&self, address: IpAddr) -> IpAddr {
         let row = self.addresses.get(&address);
         row.and_then(|row| row.membership.and(row.follows)).unwrap_or(address)
@@ -57,7 +61,8 @@ impl State {
         })
     }
 
-    /// The member of `anchor`'s group in the family of `peer` and on the network of the service address `via`.
+    /// The address in `anchor`'s group that has the same IP version as `peer` and is on the same network as the service
+    /// address `via`.
     pub fn address_on_network(&self, anchor: IpAddr, via: IpAddr, peer: IpAddr) -> Option<IpAddr> {
         let network = self.addresses.get(&via)?.network();
         self.group_members(anchor)
@@ -66,7 +71,7 @@ impl State {
             .map(|row| row.address)
     }
 
-    /// The member of `anchor`'s group in the family of `peer`, preferably on the default network.
+    /// The address in `anchor`'s group that has the same IP version as `peer`, preferably on the default network.
     pub fn local_address_for(&self, anchor: IpAddr, peer: IpAddr) -> Option<IpAddr> {
         let is_same_family = |address: &IpAddr| address.is_ipv4() == peer.is_ipv4();
         self.group_members(anchor)
@@ -76,7 +81,8 @@ impl State {
             .or(Some(anchor).filter(is_same_family))
     }
 
-    /// The held addresses for outbound calls and registrations: the leads of the groups with the most networks.
+    /// The addresses to use for outbound calls and trunk registrations: among those that a node holds, the lead
+    /// addresses of the groups that span the most networks.
     pub(crate) fn outbound_anchors(&self) -> Vec<&AddressRow> {
         let rank = |row: &AddressRow| {
             let networks: BTreeSet<u32> = self.group_members(row.address).map(AddressRow::network).collect();

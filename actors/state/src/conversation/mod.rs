@@ -10,7 +10,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// When the account's next message is due; `None` if there is none, or the account is held after a restore.
+    /// When the account's next outbound message is due; `None` if there is none, or if sending is suspended after a
+    /// restore.
     pub fn next_claim_at(&self, account: &TenantKey<AccountId>) -> Option<TimeMs> {
         let is_held = self.meta.restore_hold.covers_account(&account.0, &account.1);
         self.accounts.get(account)?.next_due.filter(|_| !is_held)
@@ -34,7 +35,8 @@ impl State {
         agents.chain(chats.map(|row| (Participant::Visitor(row.id), row.disconnected_at.is_none())))
     }
 
-    /// Why an account's history import must wait, so that it does not take the space of new mail and recordings.
+    /// The reason to pause an account's history import, if any. Pausing leaves the remaining storage for new mail and
+    /// recordings.
     pub fn history_import_pause(&self, tenant: &TenantId, account: &AccountId) -> Option<&'static str> {
         if self.nodes.values().any(|node| node.is_serving() && node.host.disk != DiskStatus::Normal) {
             return Some("disk");

@@ -98,7 +98,8 @@ impl State {
         (0..=steps).filter_map(|step| self.channel_pool(queue, medium, step)).any(|pool| !pool.working.is_empty())
     }
 
-    /// True if only capacity limits an agent's offers. Conversations need no phone.
+    /// True if the agent's state allows conversations to be offered, regardless of capacity. Conversations need no
+    /// phone.
     pub fn takes_conversations(&self, agent: &AgentRow) -> bool {
         !agent.inbox.away
             && matches!(agent.voice_state(self.stored_phone_state(agent)), AgentState::Ready | AgentState::NoPhone)

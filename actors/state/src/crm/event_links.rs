@@ -1,4 +1,5 @@
-//! Attributes events to customers. Relatives share a number, so the number alone is not enough.
+//! Decides which customer an event belongs to, for data exports and erasure. Relatives may share a phone number, so the
+//! number alone is not enough.
 
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::conversation::read::conversation;
@@ -20,7 +21,8 @@ use crate::tables::calls::{CALL, CDR};
 pub const OTHER_CUSTOMERS: &str = "others";
 
 impl SubjectScanner<'_> {
-    /// An event as the person may see it; `None` if it does not mention them, or is another customer's.
+    /// The event as it may be disclosed to the data subject; `None` if it does not mention them, or belongs to another
+    /// customer.
     pub fn disclosed_event(&self, rows: &dyn RowsRead, key: &[u8], value: &[u8]) -> Option<EventRow> {
         let mut event: EventRow = decode_row(value)?;
         event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
@@ -28,7 +30,7 @@ impl SubjectScanner<'_> {
         (is_mention && !self.is_other_customers_event(rows, &event)).then_some(event)
     }
 
-    /// True for a row that logs a contact that is not linked to another customer.
+    /// True for a spending, event, dead letter or job row that is not linked to a customer other than the data subject.
     pub(super) fn logs_unlinked_contact(&self, rows: &dyn RowsRead, table: Table, value: &[u8]) -> bool {
         match table {
             Table::Spending => true,
@@ -69,7 +71,7 @@ impl SubjectScanner<'_> {
         links.into_iter().any(|link| self.other_customer(rows, link).is_some())
     }
 
-    /// The customer of a call, unless its CDR is the person's regardless.
+    /// The customer linked to a call; `None` if the call's CDR belongs to the data subject whatever its link.
     fn call_link(&self, rows: &dyn RowsRead, call: CallId) -> Option<CustomerId> {
         match read_cdr(rows, call) {
             Some(cdr) if self.owns(rows, &CDR, &cdr) => None,

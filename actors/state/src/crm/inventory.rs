@@ -17,14 +17,15 @@ use crate::tables::{self, PersonalData, RowRef};
 
 #[derive(Debug, Default)]
 pub struct ErasurePreview {
-    /// The rows that it would change.
+    /// The number of rows that an erasure would delete or redact, by table.
     pub erased: ErasureTableCounts,
     /// The person's rows that would remain, by table name.
     pub retained: BTreeMap<String, u64>,
 }
 
 impl SubjectScanner<'_> {
-    /// The rows of a table that the person may see: their own or, if its rows have no owner, those that mention them.
+    /// The keys of the rows in a table that may be disclosed to the data subject: the rows that they own or, in a table
+    /// whose rows have no owner, the rows that mention them.
     pub fn disclosed_rows(&self, rows: &dyn RowsRead, table: Table, limit: usize) -> Vec<Vec<u8>> {
         let declared = tables::declaration(table);
         let is_mention = match declared.personal_data() {

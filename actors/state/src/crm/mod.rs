@@ -31,7 +31,7 @@ pub struct PendingCaseWork {
     pub identified: Vec<(TenantId, CallId, CustomerId)>,
     /// Cases whose customer has spoken to an agent, with the start of that call.
     pub called: Vec<(TenantId, CaseId, TimeMs)>,
-    /// Agents with a wrap-up draft who may have left its call.
+    /// Agents who have a wrap-up draft and may have left the call that it belongs to.
     pub drafts: BTreeSet<TenantKey<AgentId>>,
     /// The drafts of agents who were removed from the site.
     pub orphaned_drafts: Vec<(TenantKey<AgentId>, Box<WrapUpDraft>)>,
@@ -47,7 +47,7 @@ pub struct TriggeredActions {
     pub corrected: Vec<(TenantId, CaseId)>,
 }
 
-/// The calls that an entry has touched.
+/// CRM work for the calls that the current log entry has changed.
 #[derive(Debug, Default)]
 pub struct PendingCrmCalls {
     /// Calls that have arrived or entered a queue, with the external number dialled, if any.
@@ -61,11 +61,11 @@ pub struct PendingCrmCalls {
 }
 
 impl State {
-    /// True while the erasure must wait for a call with the person that predates the request: it is still live, or has
-    /// an orphaned leg.
+    /// True while the erasure must wait for one of the person's calls that began before the request, and is still live
+    /// or has an orphaned leg.
     ///
-    /// From level 3, later calls count too until the customer is deleted. They are linked to the customer, and would
-    /// write their CDRs after the scan.
+    /// From feature level 3, it also waits for later calls until the customer record is deleted. Those calls are linked
+    /// to the customer, and would otherwise write their CDRs after the erasure scan.
     pub fn is_erasure_blocked(&self, row: &ErasureRow) -> bool {
         let Some(person) = &row.subject else {
             return false;
@@ -96,7 +96,7 @@ pub struct OfferResponse {
     pub previous: Option<OfferResult>,
 }
 
-/// The customers that an entry has touched.
+/// The customers that the current log entry has changed.
 #[derive(Debug, Default)]
 pub struct DirtyCustomers {
     /// Customers to re-segment, with their offer responses.

@@ -11,8 +11,9 @@ use strowger_model::ports::{RowsRead, Table};
 use super::personal_data::SubjectScanner;
 
 impl SubjectScanner<'_> {
-    /// True if a row belongs to the person: it is linked to them, or it has a number or address that only they have
-    /// within its client, and belongs to no other customer or client.
+    /// True if a row belongs to the data subject. That is the case if it is linked to their customer record. It is also
+    /// the case if it contains a number or e-mail address that no one else has within the row's client, and belongs to
+    /// no other customer or client.
     pub fn is_subject(
         &self,
         rows: &dyn RowsRead,
@@ -29,7 +30,8 @@ impl SubjectScanner<'_> {
         if row.tenant != *tenant {
             return false;
         }
-        // A dealer's mail is linked to the customer whose field has that address, but remains the dealer's.
+        // Mail from a third party, such as a dealer, is linked to the customer whose record lists that address, but
+        // still belongs to the third party.
         if person.is_customer(row.customer.as_ref()) {
             return !is_from(&scope.third_parties);
         }

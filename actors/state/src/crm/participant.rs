@@ -1,4 +1,5 @@
-//! A participant in another customer's e-mail conversation, on Cc or as the recipient of a forward.
+//! Export and erasure for a data subject who took part in another customer's e-mail conversation, on Cc or as the
+//! recipient of a forward.
 
 use std::ops::Range;
 
@@ -60,8 +61,8 @@ impl SubjectScanner<'_> {
         Some(encode_row(&message))
     }
 
-    /// The person's addresses, except that of the conversation's customer, whose ownership the conversation row
-    /// decides.
+    /// The data subject's e-mail addresses, except the one that is this conversation's customer address. That one is
+    /// handled through the ownership of the conversation row.
     fn participant_addresses(&self, rows: &dyn RowsRead, message: &Message) -> Vec<String> {
         let row = read::conversation(rows, message.id.conversation).filter(|row| row.tenant == *self.tenant);
         let is_other = |address: &&String| row.as_ref().is_some_and(|row| !row.is_customer_address(address));
@@ -93,7 +94,7 @@ pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 fn without_addresses(value: &[u8], addresses: &[String]) -> Option<Vec<u8>> {
     rewrite_strings(value, |field, text| {
-        // The author of a reply or note may be a user who is named by an address.
+        // Skip author fields: the author of a reply or note may be a user whose login name is an e-mail address.
         if ["Agent", "Note"].contains(&field) {
             return None;
         }

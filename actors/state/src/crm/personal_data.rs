@@ -1,7 +1,7 @@
-//! The erasure rules for each row type, which the table declarations select.
+//! The erasure rules for each row type. Each table's declaration selects the rule that applies to it.
 //!
-//! One function both finds and erases ([`SubjectScanner::action_for`]), so a row is clean exactly when it returns no
-//! change.
+//! [`SubjectScanner::action_for`] both detects personal data and computes its removal, so a row is free of the person's
+//! data exactly when it returns [`ErasureAction::Keep`].
 
 use strowger_model::acd::abandoned::is_same_number;
 use strowger_model::acd::agent::AgentRow;
@@ -154,7 +154,8 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// The idempotency key and its steps are retained, so that a late retry cannot recreate the person.
+    /// Removes the person's data from an idempotency row. The key and its steps are retained, so that a late retry
+    /// cannot recreate the person.
     pub(crate) fn redact_keyed_request(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
         let mut redacted = row.clone();
         redacted.drop_personal_payloads();
@@ -164,14 +165,14 @@ impl<'a> SubjectScanner<'a> {
         (redacted != *row).then_some(redacted)
     }
 
-    /// A third party's conversation without its link to the customer.
+    /// Removes the link to the erased customer from a third party's conversation; `None` if it has no such link.
     pub fn unlinked(&self, row: &ConversationRow) -> Option<ConversationRow> {
         let is_linked = row.tenant == *self.tenant && self.person.is_customer(row.customer.as_ref());
         is_linked.then(|| ConversationRow { customer: None, ..row.clone() })
     }
 
-    /// A scanner narrowed to the mentions that apply in a row that the person does not own; `None` if no narrowing is
-    /// needed.
+    /// A scanner for a row that the person does not own, restricted to the numbers and addresses that identify them
+    /// unambiguously in that row. `None` if no restriction is needed.
     pub(crate) fn narrowed(&self, table: Table, ctx: &Context<'_>, value: &[u8]) -> Option<Self> {
         let person = self.person;
         if person.client().is_none() && person.attributable_addresses().next().is_none() {
@@ -197,11 +198,13 @@ impl<'a> SubjectScanner<'a> {
         })
     }
 
-    /// Free text without the person's numbers, addresses, name and IDs; `None` if it has none, and before level 3.
+    /// Removes the person's numbers, addresses, name and IDs from free text. `None` if it contains none of them, and
+    /// always below feature level 3.
     pub(crate) fn redact_mentions(&self, text: &str) -> Option<String> {
         self.person.scope.as_ref()?;
         let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
-            // A plain word or number could also be an agent or an extension.
+            // An id of only letters or only digits could also name an agent or an extension, so match it only after the
+            // word "customer".
             let is_ambiguous =
                 id.bytes().all(|byte| byte.is_ascii_digit()) || id.bytes().all(|byte| byte.is_ascii_alphabetic());
             if is_ambiguous { format!("customer {id}") } else { id.to_owned() }
@@ -221,7 +224,8 @@ impl<'a> SubjectScanner<'a> {
         Context { site: self.site, rows, key }
     }
 
-    /// False for a row that is certainly not the person's, which saves decoding millions.
+    /// A cheap prefilter that avoids decoding millions of rows: false only if the row certainly does not belong to the
+    /// person.
     pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
         let occurs = |needle: &Vec<u8>| value.windows(needle.len()).any(|window| window == needle.as_slice());
         let is_by_id = table == Table::ClosedConversation
@@ -238,12 +242,14 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// A segmentation run resumes after its last customer, so erasing that customer restarts it.
+    /// A segmentation run stores the id of the last customer that it processed. If that is the erased customer, the id
+    /// is cleared and the run restarts.
     pub(crate) fn scan_segmentation(&self, value: &[u8]) -> ErasureAction {
         rewrite_text_fields(value, |text| self.is_customer(text).then(String::new)).into()
     }
 
-    /// A campaign's customer scan restarts likewise; it never lists a customer twice.
+    /// Clears a campaign's scan cursor if it is the erased customer. The scan then restarts, which is safe because it
+    /// never adds a customer twice.
     pub(crate) fn redact_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
         let mut row = row.clone();
         let is_changed = self.unlink_customer(&mut row.scan.as_mut()?.after);
@@ -253,7 +259,7 @@ impl<'a> SubjectScanner<'a> {
     pub(crate) fn scan_import(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         match strowger_model::encoding::decode(value).ok() {
             Some(entry) => self.scan_journal_entry(ctx.rows, entry),
-            // A line's rejection reason may quote it.
+            // The reason for rejecting an imported line may quote that line.
             None => rewrite_text_fields(value, |text| self.redact_error_text(text)).into(),
         }
     }
@@ -401,7 +407,8 @@ impl<'a> SubjectScanner<'a> {
         row.is_erased = true;
     }
 
-    /// Deletes the person's own cases. Others may hold the number as their callback number.
+    /// Deletes the person's own cases, and redacts other cases, which may hold the person's number as their callback
+    /// number.
     pub(crate) fn scan_case(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Case>(value) else {
             return ErasureAction::Keep;
@@ -413,7 +420,7 @@ impl<'a> SubjectScanner<'a> {
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
-    /// Deletes tasks that call the person. Others may have past attempts to the same number.
+    /// Deletes tasks that call the person, and redacts other tasks, which may record past attempts to the same number.
     pub(crate) fn scan_task(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Task>(value) else {
             return ErasureAction::Keep;
@@ -432,8 +439,9 @@ impl<'a> SubjectScanner<'a> {
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
-    /// Deletes an import's journal entry for the person. An entry that overwrote the person with another customer can
-    /// no longer be undone; that is read from the history, which is scanned later.
+    /// Deletes an import journal entry about the person. If an entry overwrote the person's data with another
+    /// customer's, it is marked as no longer undoable. The overwritten data is read from the history table, which is
+    /// erased later.
     fn scan_journal_entry(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
         let is_their_dnc =
             matches!(&entry.change, ImportedChange::Dnc(number, _) if self.matches_any_number(&number.to_string()));
@@ -537,7 +545,7 @@ impl<'a> SubjectScanner<'a> {
             .into()
     }
 
-    /// A dead letter without the person; `None` if it has no trace of them.
+    /// Redacts the person's data from a dead letter; `None` if it contains none.
     pub(crate) fn redact_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
         let mut erased = row.clone();
         if let Some(reason) = self.redact_error_text(&row.reason) {

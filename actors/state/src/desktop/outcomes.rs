@@ -10,8 +10,8 @@ use strowger_model::security::access::Role;
 use crate::State;
 
 impl State {
-    /// The campaign task that an agent handles: as its calling agent, or as a transfer target unless the call came
-    /// through `queue`.
+    /// The campaign task that an agent handles on this call: either the agent dialled it, or received it by a transfer
+    /// that did not go through a queue.
     pub fn task_handled_by<'c>(
         &self,
         call: &'c CallRow,

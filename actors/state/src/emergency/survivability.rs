@@ -1,4 +1,4 @@
-//! The rows with which a node without quorum places emergency calls.
+//! Local survivability: the reduced state with which a node that has lost quorum can still place emergency calls.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 use crate::table::StateRow;
 
-/// Log indexes from here on belong to a node's local survivability state. Ids contain their index, so they never
-/// collide with replicated ones.
+/// The first log index of a node's local survivability state. Ids embed their log index, so local ids never collide
+/// with replicated ones.
 pub const LOCAL_INDEX: u64 = 1 << 47;
 
 impl State {
@@ -42,11 +42,12 @@ impl State {
         rows
     }
 
-    /// The extension to ring if a call may be an emergency callback, while other calls are refused.
+    /// The extension to ring if an inbound call may be a callback from an emergency service, while other calls are
+    /// refused.
     ///
-    /// That is the dialled one, or the one with that emergency caller ID.
-    /// If the trunk presents one number for all extensions, the service knows no
-    /// other, so any call goes to the last emergency caller.
+    /// The target is the recent emergency caller that was dialled, directly or by its emergency caller ID. If the trunk
+    /// presents one number for all extensions, the service can only dial that number, so any call goes to the last
+    /// emergency caller.
     pub fn emergency_callback_target(
         &self,
         site: &Site,
@@ -65,7 +66,7 @@ impl State {
     }
 }
 
-/// The site without everything that would have to be stored: queues, IVR, voicemail, recording and CRM.
+/// A copy of the site without the features that need persistent storage: queues, IVR, voicemail, recording and CRM.
 fn local_site(row: &SiteRow) -> Arc<SiteRow> {
     let mut site = Site::clone(&row.site);
     site.numbers.retain(|_, number| {

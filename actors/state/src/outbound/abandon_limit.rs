@@ -1,4 +1,5 @@
-//! How many surplus calls the abandon limit allows.
+//! Limits a predictive campaign's surplus calls, which are dialled without a reserved agent, so that it stays within
+//! its abandon rate limit.
 
 use strowger_model::call::CallRow;
 use strowger_model::ids::{AgentId, CampaignName, TenantKey};

@@ -18,8 +18,8 @@ const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
 const FAILING_BACK: &str = "the service address is failing back to its preferred zone";
 
 impl State {
-    /// The anchor for a new campaign call. Campaign calls can wait, so a node takes none once it raises a media CPU
-    /// alarm.
+    /// The service address and node for a new campaign call. Campaign calls can wait, so a node with a media CPU alarm
+    /// gets none.
     pub fn campaign_anchor(&self) -> Option<Anchor> {
         self.pick_anchor_where(|node| !self.is_media_overloaded(node))
     }
@@ -89,7 +89,7 @@ impl State {
         self.bot_hold(site, &spec.content).or(outage).or(recent)
     }
 
-    /// The limit that holds a campaign's tasks back, other than its own settings and its agents.
+    /// Describes what is blocking a campaign's tasks, other than its own settings or a lack of agents.
     pub fn campaign_blocked_by(&self, site: &Site, name: &CampaignName) -> Option<String> {
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()))?;
         let content = &site.campaign(name)?.content;
@@ -120,7 +120,8 @@ impl State {
             return self.dialer_pause();
         };
         let queued = row.responses.messages.get(MessageStatus::Queued.as_str()).unwrap_or(&0);
-        // An erased message leaves the outbox without a final status.
+        // An erased message leaves the outbox without a final status, so the campaign's counts can be too high. Cap
+        // them at the outbox size.
         let outbox = self.accounts.get(&(row.tenant.clone(), account.clone()))?.outbox;
         let deferred = row.responses.deferred;
         if outbox.min(deferred) >= limits::CAMPAIGN_DEFERRED {

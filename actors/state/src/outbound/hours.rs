@@ -80,7 +80,8 @@ impl State {
             .map_or(now, |row| row.next_change(now).map_or(limit, |closes| closes.min(limit)))
     }
 
-    /// The schedule that applies in each callee's zone. An override can close it everywhere, but cannot open it.
+    /// The schedule to evaluate in each callee's time zone. A manual override can close it in all zones, but cannot
+    /// open it outside local hours.
     fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
         let hours = local_schedule(site, spec)?;
         let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;

@@ -19,7 +19,7 @@ impl State {
         self.lead_lists.range(key(0)..=key(u64::MAX)).map(|(_, list)| list)
     }
 
-    /// The list that an import with this name extends.
+    /// The existing list to which an import with this name adds its leads.
     pub fn list_named(&self, tenant: &TenantId, campaign: &CampaignName, name: &str) -> Option<&LeadList> {
         self.lists_of(tenant, campaign).find(|list| {
             list.name == name && !list.is_deleted() && self.is_current_generation(tenant, campaign, list.id.0)

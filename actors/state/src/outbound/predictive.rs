@@ -10,7 +10,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// The calls that a predictive campaign should start at `now`, if any. Not for use in `apply`.
+    /// The calls that a predictive campaign should start at `now`, if any. Must not be called from the state machine's
+    /// `apply`.
     pub fn plan_pacing(&self, key: &TenantKey<CampaignName>, now: TimeMs) -> Option<PacingPlan> {
         let (spec, dialer) = (self.predictive_spec(key)?, &self.campaigns.get(key)?.dialer);
         let (mut pool, mut loads, mut idle, mut reserved) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -39,7 +40,7 @@ impl State {
             None => PacingLoad::Ringing { age_ms: now.since(call.started_at) },
         }));
         let limit = (spec.dialer.abandon_max_percent, self.surplus_budget(key));
-        // At most one call per agent and round, in case calls fail immediately.
+        // Dial at most one call per agent in each round, in case calls fail immediately.
         let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
         let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
         idle.sort_by_key(|row| row.idle_since);

@@ -43,7 +43,7 @@ impl State {
         Some(&self.forwarding.get(key)?.follow_me).filter(|settings| settings.enabled)
     }
 
-    /// The Follow Me feature code, where the dial plan has no other use for the number.
+    /// Returns the Follow Me feature code if `to` is that code and the dial plan refused it; otherwise `destination`.
     pub fn or_follow_me_code(&self, site: &Site, from: &Caller, to: &str, destination: Destination) -> Destination {
         if matches!(destination, Destination::Refused(_))
             && self.has_level(3)
@@ -60,8 +60,8 @@ impl State {
         destination
     }
 
-    /// True if an extension is busy for this call, or a new one, without ringing its phones: it is on DND, or is in a
-    /// call with call waiting disabled.
+    /// True if a call to this extension gets busy without ringing its phones: it is on DND, or has another call and
+    /// call waiting is disabled. `id` is the call in question, or `None` for a new one.
     pub fn is_busy_or_dnd(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let row = self.forwarding.get(key);
         let site = self.site(&key.0);
@@ -107,7 +107,7 @@ impl State {
         let key = (call.tenant.clone(), extension.clone());
         let row = self.forwarding.get(&key);
         let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
-        // A transferred party recalls instead, and agents are never sent to voicemail.
+        // A failed transfer recalls the transferor instead, and agents are never sent to voicemail.
         let has_voicemail =
             self.has_mailbox(&key) && !self.recalls_before_voicemail(call) && self.can_enter_ivr(call.id);
         call.may_forward() && !is_forwarded_by(call, extension) && (forwards || has_voicemail)

@@ -21,7 +21,8 @@ impl State {
         if members.is_empty() { Err(Cause::NO_ANSWER) } else { Ok(members) }
     }
 
-    /// Why an intercom call would be rejected now. Anyone can reach the keypad of a door phone.
+    /// The cause with which an intercom call would be rejected now, if any. Static devices may not use the intercom,
+    /// since anyone can reach the keypad of a door phone.
     pub fn intercom_rejection(&self, by: &TenantKey<Extension>, to: &Extension) -> Option<Cause> {
         if self.has_static_contact(by) { Some(Cause::FORBIDDEN) } else { self.auto_answer_refusal(by, to) }
     }

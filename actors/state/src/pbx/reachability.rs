@@ -61,7 +61,8 @@ impl State {
             _ => None,
         };
         if let Some(call) = current_call.and_then(|call| self.calls.get(&call)) {
-            // In a multiparty call a hold affects only the party that holds, as does a monitoring supervisor's.
+            // A hold by another party does not put the agent on hold if the call is a multiparty call, or if that party
+            // is a monitoring supervisor.
             let role = LegRole::Agent(agent.id.clone());
             let holds = |leg: &LegRow| leg.role == role || !(call.is_multiparty() || leg.is_monitor());
             let mut held = call.legs.iter().filter(|leg| leg.is_live() && leg.held);

@@ -14,7 +14,8 @@ use crate::State;
 const SIGN_IN: &str = "*11";
 
 impl State {
-    /// The echo test, if an extension dialled its code and the site has no other use for it; otherwise `routed`.
+    /// Returns the echo test if an extension dialled its code and the site has no other use for that number; otherwise
+    /// `routed`.
     pub fn or_echo_test(&self, site: &Site, (from, to): (&Caller, &str), routed: Destination) -> Destination {
         let is_echo = !to.is_empty()
             && to == site.codes.echo_test
@@ -76,9 +77,9 @@ impl State {
         signed_in.or_else(|| configured.next()).map(|agent| (station.0.clone(), agent.clone()))
     }
 
-    /// True if a leg belongs to this agent: at their home extension, or wherever a queue called them. Calls at another
-    /// extension do not count, since anyone could sign in there, except for the agent's campaign calls and calls at a
-    /// hot desk.
+    /// True if a leg belongs to this agent: a queue rang the agent on it, or it is at the agent's home extension.
+    /// Anyone could sign in at another extension, so legs there count only for the agent's own campaign calls, or if
+    /// the agent is hot desking there.
     pub fn is_agent_leg(&self, call: &CallRow, leg: &LegRow, agent: &AgentRow) -> bool {
         let site = self.site(&agent.tenant);
         let spec = site.and_then(|site| site.agents.get(&agent.id));

@@ -10,7 +10,7 @@ use strowger_model::site::{Site, parse_personal_room};
 use crate::State;
 
 impl State {
-    /// The number of a call's room, if that accepts attended transfers. Personal rooms do not.
+    /// The number of the call's conference room, if the room accepts attended transfers. Personal rooms do not.
     pub fn transfer_room<'c>(&self, call: &'c CallRow) -> Option<&'c str> {
         call.room().filter(|room| self.has_level(3) && parse_personal_room(room).is_none())
     }
@@ -32,7 +32,7 @@ impl State {
     }
 }
 
-/// The destination `queue:NAME`, by which a transfer reaches a queue that has no number.
+/// Resolves a destination of the form `queue:NAME`, which lets a transfer reach a queue that has no number.
 pub fn named_queue(site: &Site, to: &str) -> Option<Destination> {
     let queue = QueueName::from(to.strip_prefix("queue:")?);
     Some(Destination::Queue { music: site.queues.get(&queue)?.music, greeting: None, queue })
@@ -56,7 +56,8 @@ impl State {
         is_two_party && is_internal && is_below_limit && is_transferable && !call.connected_legs().any(owns_room)
     }
 
-    /// True if `to`, dialled by the party at `leg`, would take the held party immediately instead of ringing.
+    /// True if `to`, dialled by the party at `leg`, allows only a blind transfer: it is a queue, IVR, mailbox, parking
+    /// slot or conference room, which accepts the held party immediately instead of ringing.
     pub fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
         let destination = self.calls.get(&id).and_then(|call| {
             let (site, by) = (self.site(&call.tenant)?, self.party_at(call, call.leg(leg)?));

@@ -18,7 +18,7 @@ use strowger_model::site::Site;
 
 use crate::State;
 
-/// An agent's work, with the other attributes that sampling filters by.
+/// An agent's part of a contact, with the additional attributes that sampling rules filter on.
 pub struct Candidate {
     pub work: ReviewedWork,
     /// `None` for internal and training calls, which are never sampled.

@@ -1,4 +1,4 @@
-//! Concurrent and recent outbound calls of an extension, against its limits.
+//! Checks an extension's concurrent and recent calls against its call limits.
 
 use strowger_model::call::{CallRow, Caller, Cause, DesiredLegState, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantId, TenantKey};
@@ -12,13 +12,13 @@ impl State {
     pub fn outbound_call_count(&self, extension: &TenantKey<Extension>) -> usize {
         let calls = self.trunk_calls.get(extension).into_iter().flatten();
         let calls = calls.filter_map(|call| self.calls.get(call));
-        // A call that another one replaces is about to end.
+        // Skip a call that is being replaced by another, since it is about to end.
         let is_active = |call: &&CallRow| !call.is_over() && call.joined.is_none();
         let legs = calls.filter(is_active).flat_map(|call| {
             let is_billed = move |leg: &&LegRow| Self::payer(call, leg).as_ref() == Some(extension);
             call.legs.iter().filter(is_billed)
         });
-        // An attempt that the next one has superseded is about to end too.
+        // Likewise skip a dial attempt that a later attempt has superseded.
         legs.filter(|leg| !matches!(leg.desired, DesiredLegState::End(_))).count()
     }
 
@@ -49,8 +49,8 @@ impl State {
         (to_queue && self.is_at_queued_call_limit(key, None)).then_some(Cause::QUEUED_CALL_LIMIT)
     }
 
-    /// The cause for rejecting a call without a log entry: the extension is at its call limit, and enough such
-    /// rejections already have a CDR.
+    /// The cause with which to reject a call without committing a log entry. That applies if the extension is at its
+    /// call limit and enough such rejections have already been recorded in CDRs.
     pub fn unlogged_limit_rejection(&self, tenant: &TenantId, from: &Caller, to: &Destination) -> Option<Cause> {
         let key = (tenant.clone(), from.extension.clone()?);
         let usage = self.usage.get(&key);

@@ -1,5 +1,7 @@
-//! Routes to an extension that a supervisor has configured. Supervisors may not route calls to external numbers or
-//! to other clients, so such a route must not get there through the extension's forwarding either.
+//! Delegated routes: routes to an extension that a supervisor, rather than an administrator, has configured.
+//!
+//! Supervisors may not route calls to external numbers or to other clients. A call that takes a delegated route must
+//! therefore not reach those through the extension's call forwarding either.
 
 use std::collections::BTreeSet;
 
@@ -68,7 +70,8 @@ impl State {
         routes
     }
 
-    /// True if a call came over a delegated route, and a forward would take it where no supervisor may route it.
+    /// True if the call took a delegated route, and forwarding it to `to` would reach a destination that supervisors
+    /// may not route to: a trunk or another client's queue.
     pub fn exceeds_delegation(&self, id: CallId, forwarded: &ForwardInfo, to: &Destination) -> bool {
         let call = self.calls.get(&id);
         let Some((call, active)) = call.and_then(|call| Some((call, self.sites.get(&call.tenant)?))) else {
@@ -86,7 +89,8 @@ impl State {
             let Destination::Queue { queue, .. } = to else {
                 return false;
             };
-            // A number that leads to an extension may have no client.
+            // A call to an extension's number may have no client, so also allow queues that the forwarding extension's
+            // agent serves.
             let mut members = active.site.agents.values().filter(|spec| spec.queues.contains(queue));
             call.client.as_ref() != active.site.client_of_queue(queue)
                 && !members.any(|spec| spec.extension.as_ref() == Some(&forwarded.by))

@@ -38,8 +38,9 @@ impl State {
         }
     }
 
-    /// True if this node must reject logins to this account from this source. The node that detected the guessing
-    /// counts attempts itself, so that a user who corrects a typo gets another try.
+    /// True if this node must reject logins to this account from this source. The ban does not apply on the node that
+    /// detected the password guessing: that node counts attempts itself, so that a user who corrects a typo gets
+    /// another try.
     pub fn is_account_banned(&self, node: NodeId, source: IpAddr, account: &str) -> bool {
         if self.bans.is_empty() {
             return false;
@@ -69,8 +70,8 @@ impl State {
         sources.len()
     }
 
-    /// The number of a trunk's occupied channels that do not count against its limit of `channels`: those of calls that
-    /// lack an ACK, beyond a tolerated share.
+    /// The number of a trunk's occupied channels that do not count against its limit of `channels`. Calls that lack an
+    /// ACK may be spoofed, so only a fixed fraction of the limit is charged to them, and the rest are exempt.
     pub(crate) fn exempt_channels(&self, trunk: &TenantKey<TrunkName>, channels: usize) -> usize {
         let now = self.meta.now;
         let row = self.trunks.get(trunk);

@@ -51,7 +51,8 @@ impl State {
                 let generation = active.ownership_history.generation_of(kind, name);
                 let is_unchanged =
                     old.as_ref() == Some(&ownership) && restored.is_none_or(|ids| ids == (entity_id, generation));
-                // An entity removed before level 3 left no ownership period, only data.
+                // An object that was removed before feature level 3 has no ownership period, so only its leftover data
+                // shows that the name was used.
                 let has_data = totals.contains_key(name)
                     || kind == NameKind::Campaign && self.campaigns.contains_key(&(site.tenant.clone(), name.into()));
                 let is_first = old.is_none() && periods.is_empty() && (rollback.is_some() || !has_data);
@@ -95,7 +96,8 @@ impl State {
         for queue in queues {
             let old = active.ownership_history.as_queue_owner(active.site.client_of_queue(queue));
             let new = ownership_history.as_queue_owner(site.client_of_queue(queue));
-            // A queue removed before level 3 left statistics that are no client's, unless a rollback restores it.
+            // A queue that was removed before feature level 3 left statistics that belong to no client, unless a
+            // rollback restores the queue.
             let subject = (site.tenant.clone(), Subject::Queue(queue.clone()));
             let has_history =
                 active.site.queues.contains_key(queue) || !is_rollback && self.stats.contains_key(&subject);

@@ -21,7 +21,7 @@ pub struct BillableCall {
     pub is_callback: bool,
     /// An emergency call, exempt from all limits.
     pub is_exempt: bool,
-    /// The bill of the attempt that this one replaces. It covers both.
+    /// The bill of the dial attempt that this one replaces. One bill covers both attempts.
     pub replaces: Option<BillRow>,
 }
 

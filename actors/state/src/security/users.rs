@@ -31,8 +31,8 @@ impl State {
         })
     }
 
-    /// True if the last administrator of the cluster or of a client would give up that role. An `author` other than the
-    /// user is an administrator too, so no lockout results.
+    /// True if this change would leave the cluster or a client without an administrator. Only a change to the author's
+    /// own user can do that, since any other author is an administrator who remains.
     pub fn is_admin_lockout(&self, author: Option<TokenId>, user: &UserRow, change: &UserChange) -> bool {
         let is_peer = |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
         let resigns = matches!(change, UserChange::Remove | UserChange::Disable)

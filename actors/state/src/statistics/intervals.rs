@@ -1,4 +1,4 @@
-//! Interval counters of the entry being applied, and agent time not yet counted.
+//! Per-interval statistics of the log entry being applied, and agent time that has not been counted yet.
 
 use std::collections::BTreeMap;
 
@@ -111,7 +111,7 @@ pub fn uncounted_time(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, StatsCounte
 }
 
 /// Splits `from..to` into 15-minute intervals, latest first, as (interval start, ms). Returns at most
-/// [`limits::INTERVALS_PER_SPAN`]; any earlier time is added to the oldest.
+/// [`limits::INTERVALS_PER_SPAN`] intervals; any earlier time is added to the oldest.
 pub fn spans(from: TimeMs, to: TimeMs) -> Vec<(TimeMs, u64)> {
     let mut spans = Vec::new();
     let mut end = to;

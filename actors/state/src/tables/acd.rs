@@ -209,7 +209,7 @@ pub const TASK_INDEX: Declaration<bool> = Declaration {
     client: Client::Inherited,
     subject: Subject::Derived,
     parent: Some(|ctx, is_task| {
-        // An entry with a timestamp records when a rule listed a customer.
+        // Entries with a timestamp value record when a rule added a customer to a campaign, and have no parent task.
         let id = keys::id_of(ctx.key).filter(|_| *is_task)?;
         Some((Table::Task, keys::task(&ctx.site.tenant, id)))
     }),
@@ -299,14 +299,14 @@ pub const STATEMENT: Declaration<StatementRow> = Declaration {
 
 fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
     let mut identity = SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers(row.known_numbers());
-    // Another customer may share the address.
+    // Use the address only for a task without a customer, since another customer may share it.
     let address = row.data.values.get(EMAIL).filter(|_| row.customer.is_none());
     identity.emails.extend(address.cloned());
     identity.emails.extend_from_slice(&row.lead.emails);
     identity
 }
 
-/// The key consists of the tenant, the subject kind and the subject name.
+/// The client of a statistics row, derived from its key: the tenant, the subject kind and the subject name.
 fn statistics_client(ctx: &Context<'_>) -> Option<ClientName> {
     let (kind, name) = (ctx.name(1)?, ctx.name(2)?);
     let is_queue = kind == "queue" || Medium::ALL.iter().any(|medium| medium.subject_kinds().0 == kind);

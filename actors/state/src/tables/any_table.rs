@@ -1,4 +1,4 @@
-//! A declaration without its row type, for code that walks all tables.
+//! A type-erased table declaration, for code that iterates over all tables.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -25,17 +25,17 @@ pub enum PersonalData {
     Mentioned,
 }
 
-/// Any table. Methods take stored values.
+/// A table declaration with its row type erased. Its methods take encoded rows.
 pub trait AnyTable: Sync {
     fn table(&self) -> Table;
     fn personal_data(&self) -> PersonalData;
     fn has_client(&self) -> bool;
-    /// `None` unless rows are deleted by their own age.
+    /// The retention period; `None` unless rows expire by their own age.
     fn period(&self) -> Option<Period>;
     fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
     fn client(&self, ctx: &Context<'_>, value: &[u8]) -> Option<ClientName>;
     fn belongs_to(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool;
-    /// True if an erasure searches it on disk.
+    /// True if an erasure scans this table on disk.
     fn is_searched(&self) -> bool;
     /// How an erasure treats a row.
     fn erasure_action(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction;
@@ -50,11 +50,11 @@ pub trait AnyTable: Sync {
     fn replace_in_memory(&self, state: &mut State, old: &[u8], new: Option<&[u8]>);
     /// Up to `limit` expired rows in memory.
     fn expired_in_memory(&self, state: &State, limit: usize) -> Vec<Vec<u8>>;
-    /// True if the retention sweep reads it on disk.
+    /// True if the retention sweep scans this table on disk.
     fn is_swept(&self) -> bool;
     /// See [`Retention::AppendOnly`].
     fn is_append_only(&self) -> bool;
-    /// The sweep's verdict; `None` if the row is unreadable or the table is not swept.
+    /// How the retention sweep classifies a row; `None` if the row is unreadable or the table is not swept.
     fn age(&self, state: &State, key: &[u8], value: &[u8]) -> Option<Age>;
 }
 
@@ -243,7 +243,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
 }
 
 impl SubjectScanner<'_> {
-    /// Whether a row that contains its key belongs to the person.
+    /// Whether a row belongs to the person. The row's key must be derivable from the row itself.
     pub fn owns<R: Serialize + DeserializeOwned, K: RowKey>(
         &self,
         rows: &dyn RowsRead,

@@ -219,7 +219,7 @@ fn cdr_identity(row: &CdrRow) -> SubjectIdentity {
     SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers([row.external_number()]).with_numbers(dialled)
 }
 
-/// A recording can outlive its CDR.
+/// The identity from the recording's CDR, or from the recording's own numbers if the CDR has expired.
 fn recording_identity(ctx: &Context<'_>, row: &RecordingRow) -> SubjectIdentity {
     let is_external = |number: &&String| !ctx.site.extensions.contains_key(&Extension::from(number.as_str()));
     match read_cdr(ctx.rows, row.call) {

@@ -157,7 +157,7 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
 
 fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {
     let mut identity = SubjectIdentity::new(&row.tenant, row.customer.as_ref());
-    // Bare digits may be a messenger's user ID.
+    // Ignore an address of bare digits, which may be a messaging service's user ID rather than a phone number.
     let address = Some(&row.party.address).filter(|address| address.contains(['@', '+']));
     for address in address.into_iter().chain([&row.party.claimed]) {
         match address.contains('@') {

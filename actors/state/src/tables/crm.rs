@@ -210,7 +210,7 @@ pub const ERASURE_RECEIPT: Declaration<ErasureRow> = Declaration {
     retention: Retention::Forever,
 };
 
-/// Versions expire through their index.
+/// The retention period of history versions, which expire through the `HistoryByAge` index.
 const VERSIONS: Period = Period::Records;
 
 fn customer_of_name_key(ctx: &Context<'_>, _: &()) -> Option<RowRef> {

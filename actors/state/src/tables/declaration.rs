@@ -1,4 +1,4 @@
-//! The types of a table declaration.
+//! The types that make up a table declaration.
 
 use std::collections::BTreeMap;
 
@@ -25,9 +25,9 @@ pub type Decoder<R> = fn(&[u8], &[u8]) -> Option<R>;
 /// A table with rows of type `R` and keys of type `K`.
 pub struct Declaration<R, K = Vec<u8>> {
     pub table: Table,
-    /// The first feature level that writes it.
+    /// The lowest feature level at which the table is written.
     pub level: u32,
-    /// Its entry on the retention page.
+    /// The description of its contents on the retention page of the docs.
     pub contents: &'static str,
     /// Where a row is stored.
     pub key: Key<R, K>,
@@ -47,7 +47,7 @@ pub enum Key<R, K> {
     Disk(fn(&R) -> K),
     /// On disk, under a key that the row does not contain.
     External,
-    /// The values are bytes, or of several types. This validates and decodes a key and value.
+    /// On disk, with values that are raw bytes or of several types. The function validates and decodes a key and value.
     Raw(Decoder<R>),
 }
 
@@ -69,11 +69,12 @@ pub enum Client<R> {
     Inherited,
 }
 
-/// How to find a row's data subject. Staff are not covered.
+/// How to find a row's data subject. Only customers and callers count as data subjects, not staff.
 pub enum Subject<R> {
-    /// It has no data of customers or callers, except what an operator has configured.
+    /// The row holds no data about customers or callers, except what an operator has configured.
     None,
-    /// Indexes, hashes and the state of live calls, which an erasure awaits or deletes with their source.
+    /// Indexes, hashes and the state of live calls. An erasure either waits for such rows to disappear, or deletes them
+    /// together with their source.
     Derived,
     /// The row identifies a person.
     Own(fn(&Context<'_>, &R) -> SubjectIdentity, Erasure<R>),
@@ -120,7 +121,7 @@ impl<R: StateRow> Key<R, R::Key> {
 }
 
 impl<R, K> Declaration<R, K> {
-    /// Working state, without client, subject or parent, which does not grow over time.
+    /// Declares a table of working state, which has no client, data subject or parent, and does not grow over time.
     pub(super) const fn system(table: Table, level: u32, key: Key<R, K>) -> Self {
         Self {
             table,
@@ -154,7 +155,7 @@ impl<R, K> Declaration<R, K> {
 }
 
 impl Declaration<()> {
-    /// An index: empty rows whose keys lead to their parent.
+    /// Declares an index table: its values are empty, and each key identifies the parent row.
     pub(super) const fn index(
         table: Table,
         level: u32,

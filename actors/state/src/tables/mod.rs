@@ -1,9 +1,10 @@
 //! The declaration of every table: its key, feature level, client, data subject, parent and retention.
 //!
-//! Erasure, the access export, expiry, cascading deletes and the retention page derive from these. Use a typed constant
-//! such as [`calls::CDR`] for a known table, and [`all`] or [`declaration`] for any table.
+//! Erasure, the data access export, expiry, cascading deletes and the retention page of the docs are all derived from
+//! these declarations. Use a typed constant such as [`calls::CDR`] for a known table, and [`all`] or [`declaration`]
+//! for any table.
 
-/// Lists a file's declarations. A table in memory also names its row type, key type and field of `State`.
+/// Registers a module's table declarations. An in-memory table also names its row type, key type and `State` field.
 macro_rules! register {
     ($($name:ident $(<$row:ty, $key:ty> in $field:ident)?),* $(,)?) => {
         pub(super) fn visit(visitor: &mut impl super::Visitor) {
@@ -98,7 +99,8 @@ pub fn all() -> impl Iterator<Item = &'static dyn AnyTable> {
     Table::ALL.into_iter().map(declaration)
 }
 
-/// Every declaration, starting with those whose order a sealed feature level fixes.
+/// Every declaration, with the tables in `first` ahead of the rest. For callers whose table order is fixed by a sealed
+/// feature level.
 pub fn starting_with(first: &[Table]) -> impl Iterator<Item = &'static dyn AnyTable> {
     let rest = Table::ALL.into_iter().filter(|table| !first.contains(table));
     first.iter().copied().chain(rest).map(declaration)

@@ -19,7 +19,7 @@ pub enum Retention<R> {
     Swept(Period, fn(&Expiry<'_>, &R) -> Age),
     /// Like `Swept`, but the sweep resumes after the last deleted key. No row may ever be inserted before that key.
     AppendOnly(Period, fn(&Expiry<'_>, &R) -> Age),
-    /// Deleted by a domain rule, which reads the period from here.
+    /// Deleted by feature-specific code, which reads the retention period from this declaration.
     Rule(Period),
     /// Deleted together with a row of one of these tables.
     Cascade(&'static [(Table, Cascade)]),
@@ -78,7 +78,7 @@ impl Period {
         u64::from(days) * DAY_MS
     }
 
-    /// Rows without a tenant get the longest period of any.
+    /// The period's length in ms for a tenant. Rows without a tenant get the longest period of all tenants.
     fn of_tenant(self, state: &State, tenant: Option<&TenantId>, client: Option<&ClientName>) -> u64 {
         let sites = state.sites.iter().filter(|(id, _)| tenant.is_none_or(|tenant| tenant == *id));
         let longest = sites.map(|(_, row)| self.ms(Some(&row.site), client)).max();
@@ -87,7 +87,7 @@ impl Period {
 }
 
 impl<R> Retention<R> {
-    /// `None` unless rows are deleted by their own age.
+    /// The retention period; `None` unless rows expire by their own age.
     pub fn period(&self) -> Option<Period> {
         match self {
             Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => Some(*period),
@@ -104,7 +104,7 @@ impl<R, K> Declaration<R, K> {
 }
 
 impl Expiry<'_> {
-    /// The age of a row dated `at`. `id` is given if it was minted at that time.
+    /// Classifies a row with timestamp `at`. Pass the row's `id` if that was minted at the same time.
     pub(super) fn since(&self, tenant: Option<&TenantId>, id: Option<u64>, at: TimeMs) -> Age {
         Age::expired_if(self.state.retention_age(id, at) > self.period.of_tenant(self.state, tenant, None))
     }
@@ -124,7 +124,7 @@ impl Age {
         if is_expired { Self::Expired } else { Self::Unexpired }
     }
 
-    /// For a table whose keys are not in order of age.
+    /// Turns `Unexpired` into `Skipped`, so that the sweep continues in a table whose keys are not ordered by age.
     pub(super) fn unordered(self) -> Self {
         if self == Self::Unexpired { Self::Skipped } else { self }
     }
@@ -134,7 +134,7 @@ impl Age {
     }
 }
 
-/// In Markdown, for the retention page.
+/// Formats as Markdown, for the retention page of the docs.
 impl<R> fmt::Display for Retention<R> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

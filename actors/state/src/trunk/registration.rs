@@ -18,7 +18,7 @@ impl State {
         self.trunk_anchor(trunk)
     }
 
-    /// The address whose holder registers and probes a trunk; `None` if any node will do.
+    /// The service address whose holder registers with and probes a trunk; `None` if any node may do so.
     pub fn trunk_anchor(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk).filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
         let rank = |row: &&AddressRow| {

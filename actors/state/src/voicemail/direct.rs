@@ -8,10 +8,12 @@ use strowger_model::site::{MailboxOwner, Script, Site};
 use crate::State;
 
 impl State {
-    /// The voicemail box that an extension has dialled, unless the dial plan has `routed` the number elsewhere.
+    /// Returns the voicemail box if an extension dialled one directly and the dial plan has no other use for the
+    /// number; otherwise `routed`.
     pub fn or_direct_voicemail(&self, site: &Site, from: &Caller, to: &str, routed: Destination) -> Destination {
         let named = to.strip_prefix("mailbox:");
-        // The default prefix must not take a carrier's star codes away from an outbound route.
+        // Only an explicitly configured prefix overrides an outbound route, since the default `*` would capture a
+        // carrier's star codes.
         let is_explicit = named.is_some() || site.codes.voicemail.is_some();
         let is_unclaimed = routed == Destination::Refused(Cause::UNKNOWN_NUMBER)
             || is_explicit && matches!(&routed, Destination::Trunk { to: dialled, .. } if dialled == to);

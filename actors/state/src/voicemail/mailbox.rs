@@ -34,7 +34,8 @@ impl State {
         self.mailbox_rows(key).filter(|row| row.is_message())
     }
 
-    /// The lowest message id that the mailbox's portal user may play, if that user has a predecessor (level 3).
+    /// The lowest message id that the mailbox's portal user may play, which hides a previous owner's messages. `None`
+    /// if there was no previous owner, and below feature level 3.
     pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
         let (ownership_history, extension) = (self.ownership_history(&key.0), Extension::from(key.1.as_str()));
         // Avoids scanning all users for most mailboxes.
@@ -100,7 +101,7 @@ impl State {
         in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
     }
 
-    /// The voicemail and greetings that a name handover makes inaccessible.
+    /// The voicemail and greetings that become inaccessible when their extension or queue name passes to a new owner.
     pub fn handed_over_voicemails(
         &self,
         tenant: &TenantId,

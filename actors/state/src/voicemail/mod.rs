@@ -70,7 +70,7 @@ impl State {
     }
 }
 
-/// A salt has to be unique, not secret.
+/// Derives a PIN salt from the call. A salt has to be unique, but need not be secret.
 fn pin_salt(call: &CallRow) -> [u8; 32] {
     let unique = [call.id.0, call.started_at.0, call.prompts.into()].map(u64::to_be_bytes);
     blake3::derive_key("strowger voicemail PIN salt", unique.as_flattened())

@@ -23,7 +23,7 @@ pub const NOW: TimeMs = TimeMs(1_000_000);
 /// Prefix of DTMF routing requests.
 const DTMF: &str = "keys";
 
-/// Whether a request follows every leg end or digit. Most tests ignore these.
+/// Whether this is one of the requests that the actor sends after every leg end or DTMF digit. Most tests ignore these.
 pub fn is_routine(request: &str) -> bool {
     request.starts_with(END_COMMITTED) || request.starts_with(DTMF)
 }
@@ -34,7 +34,7 @@ pub const HANGING_KEY: &str = "hangs";
 /// The only valid PIN.
 pub const PIN: &str = "4711";
 
-/// Reports each request it gets.
+// Sends a text description of each request to the test.
 pub struct FakeLegs(pub mpsc::UnboundedSender<String>);
 
 impl FakeLegs {

@@ -1,4 +1,5 @@
-//! Guest callers: the actor commits a verification once their media arrives.
+//! Guest (unauthenticated) callers: the actor commits them as verified once their media arrives, and only then are they
+//! offered to an agent.
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ impl App {
         match key_action {
             AgentKeyAction::OfferAccepted => return send_command(offer_result("taken")),
             AgentKeyAction::OfferDeclined => return send_command(offer_result("declined")),
-            // Most sites have only one capture, so there is nothing to select.
+            // Start immediately if the site has only one secure DTMF capture, as most do.
             AgentKeyAction::SecureDtmf if self.desk.secure_captures.len() < 2 => {
                 return send_command(Action::CallSecureDtmf { call, secret: None });
             }
@@ -38,7 +38,7 @@ impl App {
                 let case = self.cases.selected(&self.desk);
                 return self.edit_case(CaseRequest {
                     step: Some(String::new()),
-                    // The version check stops a second press before the response from skipping a step.
+                    // Sending the version prevents a double press from advancing the case by two steps.
                     version: case.map(|case| case.version),
                     ..CaseRequest::default()
                 });
@@ -208,7 +208,7 @@ impl App {
             }
             _ => {}
         }
-        // Kept until the server has stored it.
+        // Keep the note until the server has stored it.
         self.cases.note.clone_from(&text);
         self.edit_case(CaseRequest { note: Some(text), ..CaseRequest::default() })
     }

@@ -1,5 +1,5 @@
 //! Lead capture during a call: interest level, product search, note, and follow-up date. Each is saved immediately, and
-//! Esc skips the rest. Also handles FAQ results, whose views are counted.
+//! Esc skips the rest. Also shows FAQ search results and reports the top result as viewed.
 
 use strowger_api::{Action, DeskProduct, DueLead, Faq};
 

@@ -37,14 +37,15 @@ impl App {
         }
     }
 
-    /// Autosaving a partial value would end wrap-up while the agent is still typing.
+    /// Postpones autosave while a required field is being typed, because saving a partial value would end wrap-up.
     pub(super) fn defer_required_answer(&mut self, now: i64) {
         if self.mode == Mode::FieldAnswer && !required_fields(&self.desk).is_empty() {
             self.editor.defer_answer(now);
         }
     }
 
-    /// Submits an outcome. With required fields missing, a request that also ends wrap-up would be rejected entirely.
+    /// Submits an outcome. It ends wrap-up only if no required fields are missing, because the server would otherwise
+    /// reject the whole request.
     pub(super) fn submit_outcome(&mut self, outcome: String, note: Option<String>) -> Effect {
         let mut actions = self.editor.submit(Some(outcome), note);
         if let Some(Action::SubmitWrapUp { done, .. }) = actions.last_mut() {

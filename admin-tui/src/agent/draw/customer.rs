@@ -58,7 +58,7 @@ pub(super) fn rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
     if let Some(unconfirmed) = unconfirmed.filter(|_| !is_prompting) {
         let (value, prompt) = (unconfirmed.value.as_deref(), Text::StillCorrect.localise(app.language));
         let text = format!(" ? {}: {}   {prompt}", unconfirmed.title, value.unwrap_or_default());
-        // If a missing field is shown above, the answer shortcut belongs to it.
+        // If a missing field is shown above, the `FillField` shortcut applies to that field instead.
         let actions = match missing {
             Some(_) => &[AgentKeyAction::Confirm][..],
             None => &[AgentKeyAction::Confirm, AgentKeyAction::FillField][..],
@@ -203,7 +203,7 @@ pub(super) fn case_field(app: &App, typed: &str, theme: AgentTheme) -> Row {
     Row::Line(line, theme.strong())
 }
 
-/// The columns of a campaign's lead, as many per line as fit.
+/// Shows the imported columns of a campaign lead, as many per line as fit.
 pub(super) fn lead_columns(app: &App, columns: usize) -> Vec<Row> {
     let mut lines: Vec<String> = Vec::new();
     for field in app.desk.tasks.lead.iter().flat_map(|lead| &lead.columns) {

@@ -1,4 +1,4 @@
-//! Customer features: offers, missing fields, cases during and between calls, and campaign calls.
+//! Tests of the customer features: offers, missing fields, cases during and between calls, and campaign calls.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::{Value, json};
@@ -123,7 +123,7 @@ fn case_is_autosaved_and_submitted_with_outcome() {
     assert_eq!(tui.commands(Msg::Tick), [saved]);
     assert!(tui.commands(Msg::Tick).is_empty(), "once");
     assert!(tui.press(" again").is_empty());
-    // This desk predates the latest input, which must be kept.
+    // This desk response predates the latest input, and must not overwrite it.
     tui.load_desk("127.0.0.1", with_customer(wrap_up()));
     tui.press("\n");
     let submit = submit_wrap_up("order", Some(complaint("It leaks again")));

@@ -1,5 +1,5 @@
-//! Typed text never triggers shortcuts, whatever happens to the call, and shortcut keys are highlighted against their
-//! labels.
+//! Tests that typed text never triggers shortcuts, even when the call changes, and that shortcut keys stand out from
+//! their labels.
 
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
@@ -93,7 +93,7 @@ fn typing_remains_text_after_the_call_ends() {
     assert_eq!(tui.app.mode, Mode::Normal);
 }
 
-/// The desk with the next call in this state.
+/// A desk whose second call is in the given state.
 fn next_call(state: &str) -> Value {
     let mut desk = in_call(state);
     desk["call"]["id"] = json!("call_2");
@@ -107,7 +107,7 @@ fn note(call: &str, text: &str) -> Action {
 
 #[test]
 fn note_stays_with_its_call_when_next_arrives() {
-    // The phone may auto-answer.
+    // The next call may already be connected, if the phone auto-answers.
     for state in ["offered", "talking"] {
         let mut tui = TestTui::new(wrap_up());
         tui.press("ndo not give hi");

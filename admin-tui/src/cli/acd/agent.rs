@@ -1,4 +1,4 @@
-//! `strowger agent …`: agents, by id or by name.
+//! `strowger agent …`: shows and controls agents, identified by id or name.
 
 use clap::Subcommand;
 use serde_json::Value;

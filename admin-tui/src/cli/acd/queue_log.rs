@@ -55,7 +55,8 @@ pub fn run(session: &Session, mut args: LogArgs) -> Result<Exit, Failure> {
     }
 }
 
-/// Returns the lines and the end of their period. They are buffered, so that a retry prints no duplicates.
+/// Fetches the log lines, and the end time of the period they cover. The lines are buffered, so that a retry prints no
+/// duplicates.
 fn fetch(session: &Session, args: &LogArgs) -> Result<(Vec<u8>, Option<String>), Failure> {
     let flag = |is_set: bool| is_set.then(|| "true".to_owned());
     let request = ops::queue_log().param("from", &args.from).params(&[
@@ -68,7 +69,7 @@ fn fetch(session: &Session, args: &LogArgs) -> Result<(Vec<u8>, Option<String>),
     Ok((log, until))
 }
 
-/// False once the reader has closed the pipe.
+/// Writes to standard output. Returns false if the reader has closed the pipe.
 fn print(log: &[u8]) -> Result<bool, Failure> {
     let mut out = io::stdout().lock();
     match out.write_all(log).and_then(|()| out.flush()) {

@@ -172,7 +172,7 @@ fn udp_packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
     }
     let pseudo = [&addresses[..], &[0, UDP], &length.to_be_bytes()].concat();
     let sum = checksum(&[&pseudo, &datagram]);
-    // 0 would mean "no checksum".
+    // A computed checksum of 0 is sent as 0xffff, since 0 means "no checksum" in UDP.
     let sum = if sum == 0 { u16::MAX } else { sum };
     datagram[6..8].copy_from_slice(&sum.to_be_bytes());
     let mut packet = if from.is_ipv4() {

@@ -9,7 +9,8 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// Prints each routing decision in detail, because a list has no room for the agents.
+/// Prints the call summary and each routing decision. Table output uses the detail view, because a list row has no room
+/// for the candidate agents.
 pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     if session.output != Output::Table {
         return session.list(ops::call_routing_decisions(call), &shape::EXPLANATION);

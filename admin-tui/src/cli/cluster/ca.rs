@@ -47,7 +47,8 @@ pub fn run(session: &Session, verb: CaVerb) -> Result<Exit, Failure> {
     let send = |request: ops::Request<CaStatus, CaStepOptions>, StepArgs { force }| {
         client.send(request.json(), &CaStepOptions { force })
     };
-    // After an activation, a login that lacks the staged CA could no longer fetch it.
+    // Fetch any staged CA first. Once it is activated, a client that does not trust it can no longer connect to fetch
+    // it.
     discovery::update_login_ca(client);
     let status = match verb {
         CaVerb::Export => return export(session),

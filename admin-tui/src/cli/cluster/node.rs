@@ -69,7 +69,8 @@ fn drain(session: &Session, id: &str, timeout: Duration) -> Result<Exit, Failure
     let mut last_count = None;
     loop {
         let node = session.client.call(ops::node_show(id))?;
-        // Scripts that ask for JSON expect one object or nothing on standard error.
+        // Print progress only in table mode: with JSON output, scripts expect standard error to be empty or a single
+        // object.
         let changed = last_count.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
             eprintln!("{} has {} calls", crate::text::sanitise(&node.id), node.calls);

@@ -1,4 +1,4 @@
-//! Commands on several conversations or problem messages, selected by ID or by filter.
+//! Bulk commands for conversations or for messages with delivery problems, selected by ID or by filter.
 
 use serde_json::Value;
 use strowger_api::{ConversationBulk, ConversationBulkItem, ConversationCommand, MessageProblem, ops};
@@ -94,7 +94,7 @@ impl SelectionFilter {
             ("address", self.address.clone()),
             ("limit", Some(PAGE.to_string())),
         ];
-        // An unset shell variable must not select everything.
+        // Reject empty filter values, so that an unset shell variable cannot select everything.
         let has_blank =
             query.iter().map(|(_, value)| value).chain([&self.subject]).flatten().any(|value| value.trim().is_empty());
         if has_blank {
@@ -175,7 +175,7 @@ fn fetch_problems(session: &Session) -> Result<Vec<MessageProblem>, Failure> {
         let after = problems.last().map(|problem| format!("{}.{}", problem.interaction, problem.seq));
         let query = [("after", after), ("limit", Some(PAGE.to_string()))];
         let page = session.client.call(ops::interaction_problems().params(&query))?;
-        // An older node ignores `after`.
+        // An older node ignores `after` and would return the same page forever.
         if page.is_empty() || page.first() == problems.first() {
             return Ok(problems);
         }

@@ -135,7 +135,7 @@ fn post(session: &Session, id: &str, message: NewConversationMessage, extras: Ex
 }
 
 impl Extras {
-    /// Returns the attachments' IDs.
+    /// Uploads the attachments and returns their IDs.
     fn upload(&self, session: &Session, conversation: Option<&str>) -> Result<Vec<String>, Failure> {
         let mut ids = Vec::new();
         for path in &self.attach {

@@ -110,7 +110,7 @@ fn imported_case(session: &Session, params: &CaseRequest) -> Result<Option<Case>
     let id = params.external_id.as_deref().unwrap_or_default();
     let request = ops::case_list().param("state", "all").param("external_id", id);
     let mut cases = session.client.call(request)?.cases;
-    // An older node ignores the filter.
+    // Filter again locally, because an older node ignores `external_id`.
     cases.retain(|case| {
         case.external_id == params.external_id
             && Some(&case.kind) == params.kind.as_ref()
@@ -191,7 +191,7 @@ fn case_request(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportA
     request
 }
 
-/// Opens a case. Retries only failures after which it definitely was not created.
+/// Opens a case. Retries only after failures that guarantee the case was not created.
 fn send(session: &Session, request: &CaseRequest) -> Result<(), Failure> {
     let mut retry = crate::cli::table_import::Retry::default();
     loop {

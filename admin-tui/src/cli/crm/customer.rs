@@ -197,7 +197,8 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Fails on an older node, which ignores `email` and would list everyone.
+/// Builds the customer list request. With `email`, fails if the node is too old to support that filter, since it would
+/// list every customer.
 fn list_request(
     session: &Session,
     email: Option<String>,

@@ -79,7 +79,7 @@ fn for_each_item(
     }
 }
 
-/// Customer fields that the site does not declare. Finding them takes a full scan.
+/// Finds the fields that customers have but the site does not declare. This scans all customers.
 fn undeclared_fields(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
     let mut undeclared = BTreeSet::new();
     if kind.name == CUSTOMER {
@@ -102,7 +102,8 @@ fn layout(kind: &Kind, undeclared: &[String]) -> Layout {
     };
     let headings = kind.headings();
     let heading = |field: &KindField| {
-        // A title shared by several fields would not map back to this one on import.
+        // Use the field's name if several fields share its title, since that title would not map back to this field on
+        // import.
         let round_trips = headings.get(&field.title.to_lowercase()) == Some(&field.name);
         let heading = if round_trips { &field.title } else { &field.name };
         heading.clone()

@@ -146,7 +146,7 @@ fn show(session: &Session, mut erasures: Vec<Value>) -> Result<Exit, Failure> {
     }
 }
 
-/// Sanitises terminal control characters, because backup directory names are arbitrary.
+/// Sanitises terminal control characters in each line, because backup directory names can contain anything.
 fn sanitise_lines(text: &str) -> String {
     text.lines().map(|line| format!("{}\n", sanitise(line))).collect()
 }

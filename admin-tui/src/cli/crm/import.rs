@@ -87,7 +87,8 @@ struct Import<'i> {
     /// `None` for records.
     customers: Option<CustomerColumns>,
     rejects: Rejects,
-    /// Keyed by hash: the first line of each ID, or the occurrence count of each record without an ID.
+    /// Rows seen so far. Maps the hash of an ID to its first line or, for records without an ID, the hash of the
+    /// content to its occurrence count.
     seen: HashMap<u64, u64>,
     hasher: RandomState,
     warnings: usize,
@@ -128,7 +129,8 @@ impl Import<'_> {
         args.table.for_each_batch(self.table, |rows| {
             let stored = usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
             let (stored, new) = rows.split_at(stored.min(rows.len()));
-            // Rows that are already stored still count for duplicate IDs.
+            // Process the rows that are already stored without sending them, so that duplicates of their IDs are still
+            // detected.
             self.batch(stored);
             self.rejects.add_listed(stored, &earlier_rejects);
             offset += rows.len() as u64;
@@ -142,7 +144,7 @@ impl Import<'_> {
             progress = table_import::send(session, &request, &upload)?;
             rejects.append(&mut progress.rejects);
             if rejected_before + (rejects.len() as u64) < progress.rejected {
-                // Some were rejected only when they were applied.
+                // The response does not list rows that were rejected only at commit time, so fetch those separately.
                 rejects.extend(fetch_rejects(session, id)?);
             }
             self.rejects.add_listed(new, &rejects);
@@ -194,7 +196,8 @@ impl Import<'_> {
         if has_id {
             self.check_unique(&record.id, row.line)?;
         } else {
-            // Two equal purchases are two records.
+            // Identical rows, such as two equal purchases, are separate records, so the derived ID includes the
+            // occurrence count.
             let content = json!([record.customer, record.client, record.fields]).to_string();
             let count = self.seen.entry(self.hasher.hash_one(&content)).or_default();
             *count += 1;
@@ -203,7 +206,7 @@ impl Import<'_> {
         Ok(json!(record))
     }
 
-    /// A repeated ID would silently overwrite the earlier row.
+    /// Rejects a repeated ID, which would silently overwrite the earlier row.
     fn check_unique(&mut self, id: &str, line: u64) -> Result<(), String> {
         match *self.seen.entry(self.hasher.hash_one(id)).or_insert(line) {
             first if first == line || id.is_empty() => Ok(()),
@@ -236,7 +239,8 @@ fn customer_id(customer: &CustomerLine) -> String {
     derived_id(&json!([customer.name, contact, customer.client]).to_string())
 }
 
-/// Letters only, so that neither a spreadsheet nor number masking changes it.
+/// Derives an ID from a hash of `content`. It has only letters, so that neither a spreadsheet nor phone number masking
+/// alters it.
 fn derived_id(content: &str) -> String {
     let hash = blake3::hash(content.as_bytes());
     hash.as_bytes().iter().take(14).map(|byte| char::from(b'a' + byte % 26)).collect()

@@ -84,7 +84,8 @@ fn row(faq: &Faq) -> Value {
 fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<Exit, Failure> {
     require_csv(&file)?;
     let mut entries = fetch_all(session, client)?;
-    // A file has one owner: loading a mixed one would share every client's entries.
+    // A FAQ file belongs to one client or is shared, so loading a mixed export would expose each client's entries to
+    // all of them.
     if entries.windows(2).any(|pair| pair[0].client != pair[1].client) {
         entries.retain(|entry| entry.client.is_none());
         eprintln!("exporting only the shared entries; use --client for a client's");

@@ -13,7 +13,7 @@ use super::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// A node converts the document before it responds, within 30 s.
+/// The node converts the document before it responds, which can take up to 30 s.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

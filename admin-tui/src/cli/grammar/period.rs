@@ -1,5 +1,6 @@
-//! `--period`, `--from` and `--to` on every historical command. A command declares the form that its request takes;
-//! the other is added here, and translated in the site's time zone.
+//! Gives every command that queries history the options `--period`, `--from` and `--to`. Each command declares only the
+//! options that its API request takes. This module adds the missing ones, and translates them into the declared ones in
+//! the site's time zone.
 
 use std::ffi::OsString;
 
@@ -15,7 +16,7 @@ const PERIOD: &str = "added_period";
 const FROM: &str = "added_from";
 const TO: &str = "added_to";
 
-/// Adds the options that a historical command lacks.
+/// Adds the period options that a command does not declare itself.
 pub(super) fn add_options(command: Command) -> Command {
     let declared = ["from", "to", "period", "month", "today", "yesterday", "findings"];
     let declared = declared.into_iter().filter_map(|long| option(&command, long));
@@ -46,7 +47,8 @@ pub(super) fn add_options(command: Command) -> Command {
     }
 }
 
-/// The command line with the added options replaced by the declared ones; `None` if it uses none.
+/// Rewrites a command line, replacing the added period options with those that the command declares. Returns `None` if
+/// it uses no added option.
 pub fn translate(
     line: &[OsString],
     matches: &ArgMatches,
@@ -73,7 +75,7 @@ pub fn translate(
     let last = end.yesterday().ok().filter(|last| first <= *last);
     let last =
         last.ok_or_else(|| Failure::usage("the period is empty", "--to is exclusive: set it to a day after --from"))?;
-    // Only monthly commands give `--month` a default.
+    // `--month` has a default only in monthly commands, so a value here identifies one.
     let declared = if value("month").is_some() {
         if first.day() != 1 || !(last == first.last_of_month() || last == today && first == today.first_of_month()) {
             return Err(Failure::usage(
@@ -85,7 +87,7 @@ pub fn translate(
     } else if value(FROM).is_some() {
         vec![format!("--period={first}..{last}")]
     } else if (first..end).contains(&today) {
-        // A running period ends now.
+        // A period that includes today ends now, so `--to` is omitted.
         vec![format!("--from={first}")]
     } else {
         vec![format!("--from={first}"), format!("--to={end}")]

@@ -1,4 +1,5 @@
-//! `--reason` on every command that makes an audited change. The client sends it as a header, so no verb handles it.
+//! Adds `--reason` to every command that makes an audited change. The client sends the reason as a header, so
+//! individual commands need not handle it.
 
 use clap::{Arg, ArgMatches, Command};
 
@@ -6,7 +7,7 @@ use super::option;
 
 const ID: &str = "added_reason";
 
-/// Mutating verbs, for any noun.
+/// The names of the verbs that change state, in any command group.
 const MUTATING: &str = "acknowledge activate add add-agent apply assign barge calibrate call cancel close comment complete \
     confirm convert dial disable discard dismiss distribute dnd drain dtmf enable end erase extend follow follow-me forward hangup \
     help-seen hold import install invite join keep lead link listen logout mark merge message note off offer on open park pause \
@@ -15,7 +16,7 @@ const MUTATING: &str = "acknowledge activate add add-agent apply assign barge ca
     rotate score secret send set sign-in sign-out snooze spam start step take-over transfer undo undrain unkeep whisper wrap-up \
     book no-show reschedule visit";
 
-/// Adds the option, unless the verb stores a reason of its own.
+/// Adds `--reason` to a mutating verb, unless it already has an option of that name.
 pub(super) fn add_option(noun: &str, verb: Command) -> Command {
     let is_mutating = noun != "strowger" && MUTATING.split(' ').any(|name| name == verb.get_name());
     if !is_mutating || option(&verb, "reason").is_some() {

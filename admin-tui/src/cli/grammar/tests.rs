@@ -1,4 +1,5 @@
-//! Walks the command tree, and compares new spellings with released ones.
+//! Tests that every command follows the shared conventions, and that current spellings are equivalent to those of
+//! earlier releases.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! `strowger explain CODE`: the manual's page for an error or alarm. It needs no cluster.
+//! `strowger explain CODE`: prints the manual page for an error or alarm code. It works without a cluster.
 
 use serde_json::json;
 use strowger_api::Problem;
@@ -28,7 +28,7 @@ pub fn run(output: Output, code: &str) -> Result<Exit, Failure> {
     })
 }
 
-/// Code, title and plain text.
+/// Looks up a page, and returns its normalised code, its title and its body as plain text.
 fn page(code: &str) -> Option<(String, &'static str, String)> {
     let code = format!("SW{:0>4}", code.to_ascii_uppercase().trim_start_matches("SW"));
     let page = PAGES.split('\0').find_map(|page| page.strip_prefix(&format!("# {code}: ")))?;

@@ -13,7 +13,7 @@ use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
 
-/// A large backlog takes hundreds of commits.
+/// The timeout for retrying or discarding jobs. It is long because a large backlog takes hundreds of Raft commits.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Job subcommands.

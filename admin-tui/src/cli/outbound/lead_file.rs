@@ -1,5 +1,5 @@
-//! Reads a lead file: which columns hold numbers, IDs, names, statuses and DNC marks. A column is dialled only if it
-//! certainly holds phone numbers.
+//! Reads a lead file, and detects which columns hold phone numbers, IDs, names, statuses and DNC flags. A column is
+//! dialled only if it is known to hold phone numbers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,7 +12,7 @@ use strowger_formats::table::{
 
 use crate::limits;
 
-/// Headings of the client's own ID, in order of preference.
+/// Column headings for the client's own lead ID, in order of preference.
 const EXTERNAL_ID: &str = "externalid vendorleadcode leadid clientleadid clientid clientref reference ref contactid \
     recordid crmid accountid accountnumber accountno";
 
@@ -25,7 +25,7 @@ const SHARED_ID_NUMBERS: u8 = 3;
 /// Maximum length of a task's reason in bytes. The stored column keeps the full text.
 const REASON_BYTES: usize = 500;
 
-/// Treatments from `--status`, keyed by folded status. The empty key applies to all unknown statuses.
+/// The treatments given with `--status`, keyed by normalised status. The empty key applies to all unknown statuses.
 pub(super) type StatusRules = BTreeMap<String, LeadTreatment>;
 
 pub(super) struct LeadFile {
@@ -43,14 +43,15 @@ struct LeadColumn {
     index: usize,
     /// Unique within the file.
     heading: String,
-    /// The column's field, ignoring the campaign's variables.
+    /// The built-in field that the column maps to, even if a campaign variable has the same heading.
     role: String,
     dnc: DncColumn,
     is_alternate: bool,
 }
 
 impl LeadFile {
-    /// Opens the sheet to import. With `own_customer_ids`, a customer ID beside a number need not be in the CRM.
+    /// Opens the sheet to import. With `own_customer_ids`, and if the file has a phone number column, customer IDs are
+    /// treated as the file's own IDs and need not exist in the CRM.
     pub(super) fn open(
         source: &Source,
         options: &Options,
@@ -117,7 +118,7 @@ impl LeadFile {
         Self { table, locale: locale.clone(), variables, columns, id_columns: Vec::new(), shared_ids: HashSet::new() }
     }
 
-    /// Chooses the ID columns, and finds the values that many people share.
+    /// Chooses the ID columns, and finds the ID values that are shared by too many leads to be useful.
     fn find_ids(&mut self) -> Result<(), Error> {
         let mut candidates: Vec<&LeadColumn> =
             self.columns.iter().filter(|column| ["external_id", "id"].contains(&column.role.as_str())).collect();
@@ -161,8 +162,8 @@ impl LeadFile {
         self.columns.iter().map(|column| column.heading.clone()).collect()
     }
 
-    /// The strictest treatment required by a row's DNC marks and statuses, with that status. `Err` holds an unknown
-    /// status.
+    /// Returns the strictest treatment that a row's DNC flags and statuses require, along with the status that requires
+    /// it. `Err` holds an unknown status.
     pub(super) fn treatment<'r>(&self, row: &'r Row, rules: &StatusRules) -> Result<(LeadTreatment, &'r str), &'r str> {
         let (mut strictest, mut unknown) = ((LeadTreatment::Dial, ""), None);
         for status in self.values(row, "status") {
@@ -185,7 +186,7 @@ impl LeadFile {
         }
     }
 
-    /// Why a row without a DNC mark needs the user's decision.
+    /// Returns the reason why a row needs manual review although it has no DNC flag, if there is one.
     pub(super) fn review_reason(&self, row: &Row, rules: &StatusRules) -> Option<String> {
         self.columns.iter().find_map(|column| {
             let text = cell_at(row, column.index);
@@ -195,7 +196,7 @@ impl LeadFile {
         })
     }
 
-    /// Whether the sheet has a name like `DNC`, which marks every number on it.
+    /// Whether the sheet has a name such as `DNC`, which makes every number on it do-not-call.
     pub(super) fn is_dnc_sheet(&self) -> bool {
         let name = self.table.sheet.as_deref().unwrap_or_default();
         treatment_of(name) == Some(LeadTreatment::Dnc)
@@ -248,7 +249,7 @@ impl LeadFile {
         cells.sort_by_key(|(column, _)| column.is_alternate);
         let mut texts: Vec<&str> = cells.into_iter().map(|(_, text)| text).collect();
         if treatment >= LeadTreatment::Dnc {
-            // The mark may be in the number's own cell.
+            // Strip surrounding text, since the DNC flag may be in the same cell as the number.
             for text in &mut texts {
                 *text = text
                     .trim_matches(|char: char| !char.is_numeric() && !"+(".contains(char))
@@ -368,7 +369,7 @@ fn infer_status_columns(table: &mut Table) {
 /// In a file without headings, uses the only column that contains phone numbers.
 fn infer_number_column(table: &mut Table) -> Result<(), Error> {
     if !table.has("number") {
-        // One of VICIdial's call exports has no other number.
+        // In one of VICIdial's call exports, `phone_number_dialed` is the only phone number column.
         let mut columns = table.columns.iter_mut();
         if let Some(column) = columns.find(|column| !column.is_mapped && column.heading == "phone_number_dialed") {
             column.field = Some("number".to_owned());

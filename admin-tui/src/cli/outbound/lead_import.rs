@@ -1,5 +1,5 @@
-//! `strowger list import` and `strowger task import`. The file is sent in two passes, DNC marks and finished statuses
-//! first, so that a running campaign cannot dial a number that a later row forbids.
+//! `strowger list import` and `strowger task import`. The file is sent in two passes. Do-not-call and finished rows go
+//! first, so that a running campaign cannot dial a number that a later row would block.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,11 @@ use crate::limits;
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Distinct unknown statuses that are listed.
+/// The maximum number of distinct unknown statuses to report.
 const STATUSES_LISTED: usize = 100;
 
-/// Half of a node's body limit, which leaves room for the batch that exceeds it.
+/// The size at which a dry-run request is sent. It is half of a node's body limit, to leave room for the batch that
+/// crosses this threshold.
 const PREVIEW_BYTES: usize = 8 << 20;
 
 /// A lead file to import.
@@ -69,12 +70,13 @@ fn parse_status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str
     Ok((fold(status), treatment))
 }
 
-/// The uploads of a dry run. They are sent together, so that rows are compared with each other too.
+/// The buffered uploads of a dry run. They are sent in one request, so that duplicates between batches are detected
+/// too.
 #[derive(Default)]
 struct Preview {
     settings: Option<LeadListEdit>,
     uploads: Vec<TaskUpload>,
-    /// The file's rows in each upload; `None` for the marks of another sheet, which are not counted.
+    /// The source rows of each upload; `None` for DNC rows from another sheet, which are not counted in the totals.
     sources: Vec<Option<Vec<Row>>>,
     bytes: usize,
     requests: usize,
@@ -86,7 +88,7 @@ struct Import<'a> {
     file: &'a LeadFile,
     /// `None` for `task import`.
     list: Option<&'a str>,
-    /// False below feature level 3.
+    /// Whether the cluster supports lead lists, which require feature level 3.
     has_lists: bool,
     rules: StatusRules,
     total: TasksImported,
@@ -111,7 +113,7 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
     let file = LeadFile::open(&source, &options, fields, list.is_some()).map_err(unreadable)?;
     let other_sheets = file.other_sheets(&source, &options).map_err(unreadable)?;
     for line in file.table.report() {
-        // Unassigned columns are stored too.
+        // Omit the "ignored columns" note, because lead lists store unassigned columns too.
         if !(has_lists && line.starts_with("ignored columns")) {
             note!("{}", sanitise(&line));
         }
@@ -178,7 +180,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Sends either the rows that forbid a call, or the others.
+    /// Sends the do-not-call and finished rows in the first pass, and the dialable rows in the second.
     fn send_rows(&mut self, rows: &[Row], is_first_pass: bool) -> Result<(), Failure> {
         let (mut lines, mut failed) = (Vec::new(), Vec::new());
         for row in rows {
@@ -211,7 +213,8 @@ impl Import<'_> {
             failed.extend(row.error.clone().or(reason).map(|reason| CustomerReject { line: row.line, reason }));
         }
         if self.preview.is_some() {
-            // A malformed row may be sent for its mark, but is rejected only once.
+            // A malformed row may still be sent for its DNC flag. Leave it out of the sources, so that it is rejected
+            // only once.
             self.rejects.add_listed(rows, &failed);
             let is_sent =
                 |row: &&Row| row.error.is_none() && lines.binary_search_by_key(&row.line, |sent| sent.line).is_ok();
@@ -292,7 +295,8 @@ impl Import<'_> {
         }
     }
 
-    /// A rejected do-not-call row creates no lead, unless its ID must be stored.
+    /// Converts a row for upload. A do-not-call row without an external ID only suppresses its number, and creates no
+    /// lead, if it is malformed or no list is given.
     fn line(&self, row: &Row, treatment: (LeadTreatment, &str)) -> TaskLine {
         let line = self.file.line(row, treatment);
         let has_id = line.lead.as_ref().is_some_and(|lead| lead.external_id.is_some());
@@ -342,8 +346,8 @@ impl Import<'_> {
         table_import::send(self.session, &request, &upload)
     }
 
-    /// Below feature level 3, a node would dial these rows, so marked numbers go to the DNC list and finished rows are
-    /// dropped.
+    /// Handles do-not-call and finished rows below feature level 3, where a node would dial them: do-not-call numbers
+    /// go to the DNC list, and finished rows are dropped.
     fn send_marks_without_lists(&self, rows: Vec<TaskLine>) -> Result<TasksImported, Failure> {
         let (mut result, mut numbers) = (TasksImported::default(), Vec::new());
         for row in rows {

@@ -36,7 +36,7 @@ pub(super) fn run(
 ) -> Result<Exit, Failure> {
     let headings = session.client.call(ops::list_show(campaign, list))?.columns;
     let questions = match session.client.call(ops::campaign_show(campaign)) {
-        // A list outlives its campaign.
+        // The campaign may have been deleted while its list remains.
         Err(failure) if failure.status() == Some(404) => Vec::new(),
         result => result?.results.questions,
     };

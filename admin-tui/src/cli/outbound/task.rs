@@ -246,7 +246,7 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
         recycle: args.recycle,
     };
     if request.priority || request.list.is_some() || request.lead.is_some() {
-        // A node without lead lists would ignore these fields.
+        // Fail early on a node without lead lists, which would silently ignore these fields.
         session.client.call(ops::list_list().params(&[("campaign", Some(request.campaign.clone()))]))?;
     }
     print_task(session, session.client.send(ops::task_add().json(), &request)?)

@@ -1,4 +1,5 @@
-//! All-or-nothing imports: extensions and phones. The table is converted to plain CSV, which a node validates and stores.
+//! All-or-nothing imports of extensions and phones. The table is converted to plain CSV, which a node validates and
+//! stores.
 
 use std::collections::BTreeMap;
 
@@ -66,15 +67,15 @@ impl AtomicImport {
         for warning in response["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             eprintln!("warning: {}", sanitise(warning));
         }
-        // The import is committed, and generated passwords must still be printed.
+        // Only warn on failure: the import is already committed, and the generated passwords must still be printed.
         if let Err(failure) = rejects.finish() {
             eprintln!("warning: {}", crate::error::format_problem(&failure.problem()));
         }
         Ok(response)
     }
 
-    /// Writes the reject file and returns a hint for the user. The file includes the valid rows: they were not stored,
-    /// and `--replace` would otherwise remove their extensions.
+    /// Writes the reject file and returns a hint for the user. The file also includes the valid rows, because they were
+    /// not stored either, and importing it with `--replace` would otherwise remove their extensions.
     fn reject(&self, rejects: &mut Rejects, rows: &[Row], reasons: &BTreeMap<u64, String>) -> String {
         for row in rows {
             let reason = reasons.get(&row.line);
@@ -91,7 +92,7 @@ impl AtomicImport {
     }
 }
 
-/// The content of an extension or phone table.
+/// Reads an extension or phone table, up to the size limit.
 pub(crate) fn source(path: &std::path::Path) -> Result<Source, Failure> {
     let bytes = read_limited(path, limits::EXTENSIONS_BYTES_MAX).map_err(|reason| Failure::Site {
         what: format!("cannot read the file: {reason}"),
@@ -117,7 +118,8 @@ fn cells<'r>(table: &Table, row: &'r Row) -> impl Iterator<Item = &'r str> {
     columns.map(move |(index, _)| row.cells.get(index).map_or("", String::as_str))
 }
 
-/// Exactly one CSV line. A line break becomes a tab, which likewise separates list items and is invalid in a password.
+/// Formats the cells as a single CSV line. Line breaks become tabs, which are treated the same way: both separate list
+/// items and are invalid in a password.
 fn csv_line<'c>(cells: impl Iterator<Item = &'c str>) -> String {
     let cells = cells.map(|text| format!("\"{}\"", text.replace('"', "\"\"").replace(['\r', '\n'], "\t")));
     cells.collect::<Vec<_>>().join(",") + "\n"

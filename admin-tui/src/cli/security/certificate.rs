@@ -1,4 +1,4 @@
-//! `strowger certificate …`: the TLS certificate of the public DNS name, and renewal of the nodes' own.
+//! `strowger certificate …`: manages the TLS certificate for the public DNS name, and renews the node certificates.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! `strowger login URL`: stores what remote access to a cluster needs: the node URLs, the CA certificate, and a session
-//! or access token.
+//! `strowger login URL`: saves the credentials for remote access to a cluster: the node URLs, the CA certificate, and a
+//! session or access token.
 //!
 //! The CA certificate is fetched from the node itself, so the user verifies its fingerprint first. The password or
 //! token is sent only to a node with a certificate from that CA, and nothing is stored until a node has responded.

@@ -1,4 +1,4 @@
-//! The five standard verbs for objects that exist only in the site configuration.
+//! The standard subcommands (list, show and the edit verbs) for objects that exist only in the site configuration.
 
 use serde_json::json;
 
@@ -13,7 +13,7 @@ const OBJECT: Shape = Shape {
     sort_aliases: &[],
 };
 
-// A doc comment would replace the help of the commands that flatten it.
+// No doc comment here: clap would use it as the help text of every command that flattens this enum.
 #[derive(Debug, clap::Subcommand)]
 pub enum SectionVerb {
     /// List entries with their settings
@@ -27,7 +27,8 @@ pub enum SectionVerb {
     Edit(ObjectVerb),
 }
 
-/// Runs a verb on `section`. Reads also cover `related`, if the token may read it.
+/// Runs a subcommand on `section`. `list` and `show` also include the `related` section, if the token is allowed to
+/// read it.
 pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb: SectionVerb) -> Result<Exit, Failure> {
     match verb {
         SectionVerb::Edit(verb) => edit::run_for_section(session, section, verb),
@@ -47,7 +48,7 @@ pub(crate) fn run(session: &Session, section: &str, related: Option<&str>, verb:
                 for object in found.objects {
                     let mut values = json!(object.values);
                     if session.output != Output::Json {
-                        // Nested tables, such as a flow's steps, are left to `show`.
+                        // Omit nested tables, such as a flow's steps; `show` prints them.
                         let simple = object.values.iter().map(|(key, value)| format!("{key}={}", setting_text(value)));
                         values = simple.filter(|text| !text.contains("{\"")).collect::<Vec<_>>().join("; ").into();
                     }

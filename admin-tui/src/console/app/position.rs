@@ -1,4 +1,5 @@
-//! Generic lists share one view, so each saves the position that it was opened from.
+//! Saves and restores the navigation position. All generic lists share one view, so each list records where it was
+//! opened from, for going back.
 
 use super::{App, DetailPage};
 use crate::console::grid::{Selection, Sort};

@@ -13,7 +13,8 @@ const NAME_WIDTH: usize = 11;
 const READING_WIDTHS: [usize; 2] = [16, 10];
 const BAR_WIDTH_MIN: usize = 8;
 
-/// Draws as many gauges as fit for all nodes. A single column that omits some starts with the high readings.
+/// Draws as many gauges per node as fit. If a single-column layout cannot show them all, gauges at warning or critical
+/// level come first.
 pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
     let (theme, nodes) = (canvas.theme, &ctx.model.nodes);
     let lines = (usize::from(area.height) / nodes.len().max(1)).min(8);

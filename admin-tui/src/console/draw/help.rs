@@ -13,7 +13,7 @@ use crate::console::target::TargetKind;
 use crate::console::view::View;
 use crate::text;
 
-/// The width at which no key's description is cut off.
+/// Column width, chosen so that no key description is truncated.
 const COLUMN_WIDTH: u16 = 58;
 /// Width of a key name.
 const KEY_WIDTH: usize = 10;

@@ -62,7 +62,7 @@ impl Theme {
         self.badge(Color::Black, Color::Yellow)
     }
 
-    /// Sets both colours, since reversing would turn the title's blue into the text colour.
+    /// Sets both colours explicitly, because reverse video would make the title bar's blue background the text colour.
     fn badge(self, text: Color, background: Color) -> Style {
         if self.color { Style::new().fg(text).bg(background) } else { self.title() }
     }

@@ -5,7 +5,8 @@ use serde_json::Value;
 
 use crate::console::i18n::english;
 
-/// Above the length of any valid value, so that the cluster reports an oversized one.
+/// Maximum input length. It exceeds that of any valid value, so that an oversized value is rejected by the cluster
+/// rather than truncated here.
 const VALUE_CHARS_MAX: usize = 65_536;
 
 /// How a field's text is converted to JSON.
@@ -83,7 +84,8 @@ impl Field {
         self
     }
 
-    /// Sets the stored value. It is shown as JSON if the short notation would alter it.
+    /// Sets the stored value. It is shown as JSON if the comma-separated notation would not parse back to the same
+    /// value.
     pub fn value(mut self, value: &Value) -> Self {
         self.text = match value {
             Value::String(text) => text.clone(),
@@ -97,7 +99,7 @@ impl Field {
         self
     }
 
-    /// Suggests an input, which counts as a change.
+    /// Prefills the input. Unlike a stored value, the text counts as a change.
     pub fn prefill(mut self, text: &str) -> Self {
         text.clone_into(&mut self.text);
         self

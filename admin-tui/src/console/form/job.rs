@@ -1,4 +1,4 @@
-//! The requests behind forms and pages.
+//! Background jobs that perform the API requests of forms and pages.
 
 use serde_json::{Value, json};
 use strowger_api::{Agent, SiteKeyInfo, SiteObjects, SiteSection, SiteVersion, ops};
@@ -23,11 +23,11 @@ pub enum Job {
     BaseVersion,
     /// Loads a page of the configuration history, below this version.
     History(Option<u64>),
-    /// Previews a rollback to the first version from the second, active one.
+    /// Previews a rollback. Holds the version to restore and the active version.
     PreviewRollback(u64, u64),
-    /// Performs that rollback.
+    /// Performs a rollback. Holds the version to restore and the active version.
     Rollback(u64, u64),
-    /// Lists the campaigns for a lead import; this one is preselected.
+    /// Lists the campaigns for a lead import. Holds the campaign to preselect, if any.
     Campaigns(Option<String>),
     /// Validates or imports a file.
     Import(ImportRun),
@@ -62,7 +62,7 @@ pub enum Outcome {
     Imported(Result<(), Failure>),
     /// The objects to choose from.
     Listed(SiteObjects),
-    /// The keys of a form, with its object unless that is new.
+    /// The data for a form: the section's keys and, unless a new object is being created, the object.
     Opened(SiteObjects),
     /// The object was changed concurrently; nothing was saved.
     Conflict(SiteObjects),
@@ -70,7 +70,7 @@ pub enum Outcome {
     Saved(Value, Option<Result<String, Failure>>),
     /// An invitation link.
     Invited(String),
-    /// The queue of a temporary assignment, and the agents.
+    /// The queue for a temporary assignment, and the candidate agents.
     Candidates(String, Vec<Agent>),
 }
 
@@ -160,7 +160,7 @@ fn load(client: &Client, section: &str, name: Option<&str>) -> Result<SiteObject
 fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failure> {
     let mut request = site.request(form)?;
     if site.name(form).starts_with('#') {
-        // In another version, this position may refer to a different object.
+        // The object is identified by its position, which may refer to a different object in another version.
         request.base = Some(site.version);
     } else if let Some(object) = &site.object {
         // Concurrent changes to other objects are not a conflict.

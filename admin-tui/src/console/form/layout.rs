@@ -1,4 +1,5 @@
-//! Titles, and the leading fields of the most used configuration forms. All other fields come from the site key table.
+//! Titles and field order for the most commonly used configuration forms. The fields listed here are shown first; the
+//! rest are derived from the site keys that the cluster reports.
 
 use crate::console::i18n::{Translations, english};
 

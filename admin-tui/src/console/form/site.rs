@@ -36,7 +36,7 @@ pub struct SiteForm {
     pub version: u64,
 }
 
-/// Stands in for the description that nodes of the previous release do not send.
+/// A default section description, for nodes of the previous release, which do not send one.
 pub fn assumed_section(name: &str) -> SiteSection {
     SiteSection {
         name: name.to_owned(),
@@ -95,7 +95,8 @@ pub fn form(loaded: &SiteObjects, translations: &Translations) -> Form {
 pub fn rebase(stale: &mut Form, loaded: &SiteObjects, translations: &Translations) {
     let mut fresh = form(loaded, translations);
     for new in &mut fresh.fields {
-        // If both sides changed a field, show the stored value, so that it is not overwritten unseen.
+        // If the field was also changed on the server, show the server's value, so that the user does not unknowingly
+        // overwrite it.
         if let Some(old) = stale.fields.iter().find(|old| old.key == new.key && old.original == new.original) {
             new.text.clone_from(&old.text);
         }
@@ -122,7 +123,8 @@ impl SiteForm {
         }
     }
 
-    /// The request for the changed fields, with the local files that they name. A typed secret is sent as a file.
+    /// Builds the edit request for the changed fields, attaching any local files that they reference. A secret typed
+    /// into the form is also sent as a file.
     pub fn request(&self, form: &Form) -> Result<SiteEdits, Failure> {
         let (secrets, plain): (Vec<&Field>, Vec<&Field>) = form
             .fields
@@ -137,7 +139,7 @@ impl SiteForm {
         }])?;
         for edit in &mut request.edits {
             for field in &secrets {
-                // The previous file may be shared with other objects.
+                // Use a file name unique to this object and key, because other objects may share the previous file.
                 let owner = blake3::hash(format!("{} {}", edit.name, field.key).as_bytes()).to_hex();
                 let path = format!("{}-{:.12}.secret", edit.section, owner.as_str());
                 request.attachments.insert(path.clone(), STANDARD.encode(&field.text));
@@ -180,7 +182,7 @@ impl SiteForm {
     }
 }
 
-/// A key's description without Markdown, and its example as it is typed.
+/// Builds a field's hint: the key's description without Markdown, followed by an example in the form's input syntax.
 fn hint(info: &SiteKeyInfo, translations: &Translations) -> String {
     if info.description.is_empty() {
         return String::new();
@@ -200,7 +202,8 @@ fn hint(info: &SiteKeyInfo, translations: &Translations) -> String {
     format!("{text}. {}", translations.format("Example: {value}", &[("value", &example)]))
 }
 
-/// A value in the short notation, or in TOML if the cluster would read the short one differently.
+/// Formats a value for editing: in the plain, comma-separated notation, or as TOML if the cluster would parse that
+/// notation as a different value.
 pub(super) fn input_text(value: &Value) -> String {
     let is_plain = |text: &str| {
         !text.is_empty() && text.trim() == text && !text.starts_with(['"', '\'']) && crate::text::sanitise(text) == text

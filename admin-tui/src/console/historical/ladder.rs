@@ -28,8 +28,8 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
             step.map(full_text).unwrap_or_default()
         }
         (Some(HistoricalData::Rejected(reason)), _) => wrapped(reason, Tone::Warn),
-        // The placeholder targets the first step; otherwise the input guard would mistake the response for a moved
-        // selection.
+        // The loading line has the first step as its target. Otherwise, the input guard would treat the arrival of the
+        // response as a selection change.
         (_, None) => {
             vec![line(ctx.translate("loading…"), Tone::Dim).with_target(TargetKind::Ladder, &format!("{id}#0"))]
         }
@@ -63,7 +63,7 @@ fn peer(step: &LadderStep) -> &str {
     address.as_deref().unwrap_or_default()
 }
 
-/// Peers are on the left, and the cluster is on the right.
+/// Renders a step as an arrow between the peer on the left and the cluster on the right.
 fn arrow(step: &LadderStep) -> (String, Tone) {
     if step.text.is_none() {
         return (format!("│   {}", step.what), Tone::Dim);

@@ -27,7 +27,7 @@ pub enum HistoricalData {
     Replay(api::Replay),
     /// Statistics by subject or interval.
     Statistics(Vec<api::CallStats>),
-    /// The forecast against the shifts.
+    /// Forecast staffing needs compared with scheduled shifts.
     Coverage(api::Coverage),
     Search(api::SearchPage),
     /// A SIP trace.
@@ -49,7 +49,7 @@ pub struct HistoricalModel {
     list: Option<HistoricalResponse>,
     /// The selected row's intervals, or the open ladder.
     detail: Option<HistoricalResponse>,
-    /// The replay's time: as typed, until the node has resolved it.
+    /// The replay time: the text that the user typed, replaced by an absolute timestamp once the node has resolved it.
     instant: Option<String>,
     /// The call from which the replay was opened.
     call: Option<String>,
@@ -70,7 +70,8 @@ pub struct HistoricalModel {
 impl HistoricalModel {
     /// Stores a response. True if it differs from the last.
     pub fn update(&mut self, topic: Topic, mut response: HistoricalResponse) -> bool {
-        // Otherwise a relative time would move with each refresh.
+        // Pin the replay to the resolved timestamp; otherwise a relative time such as `10m` would move with each
+        // refresh.
         if let HistoricalData::Replay(replay) = &response.data
             && response.path == self.replay_path()
         {
@@ -176,7 +177,7 @@ pub fn grid(ctx: &ViewContext<'_>, view: View, filter: &str) -> Grid {
     match view {
         View::Replay => replay::grid(ctx).filtered(filter),
         View::FullText => search::grid(ctx),
-        // The filter has selected the subject.
+        // The filter was used to pick the queue, agent or pool, so it does not apply to its intervals.
         _ if ctx.model.historical.shows_intervals => day::grid(ctx, view),
         _ => day::grid(ctx, view).filtered(filter),
     }

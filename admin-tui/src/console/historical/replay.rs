@@ -24,7 +24,8 @@ pub static COLUMNS: [Column; 7] = [
     left("TEAM", 6),
 ];
 
-/// Agents who were not on a call come first, since they explain a wait.
+/// The display order of agent states. Agents who were not on a call come first, because they help explain why a caller
+/// was waiting.
 const STATES: [&str; 7] = ["ready", "paused", "no_phone", "wrap_up", "offered", "held", "talking"];
 
 /// Describes an entry of a replay's `gaps`, in English.
@@ -69,7 +70,8 @@ pub(super) fn grid(ctx: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows, ctx.translations)
 }
 
-/// What an agent's row opens: their contact, or else the agent, unless the ID is no longer theirs.
+/// The target that an agent's row opens: the contact they were handling, or else the agent's page. `None` for a former
+/// agent, whose ID may have been reused.
 pub(super) fn agent_target(historical: &HistoricalModel, id: &str) -> Option<Target> {
     let agent = historical.last_replay().and_then(|replay| replay.agents.iter().find(|agent| agent.id == id))?;
     match &agent.contact {

@@ -78,7 +78,7 @@ pub(super) fn grid(ctx: &ViewContext<'_>) -> Grid {
         ];
         row(kind, id, cells)
     });
-    // The selection identifies a row by its target.
+    // Drop rows with duplicate targets, because the selection identifies a row by its target.
     let mut seen = BTreeSet::new();
     Grid::new(&COLUMNS, rows.filter(|row| seen.insert(row.target.id.clone())).collect(), ctx.translations)
 }

@@ -12,11 +12,11 @@ use crate::console::grid::Tone;
 use crate::console::i18n::{Translations, english};
 use crate::text;
 
-/// A dry run has a note for each rejected row.
+/// Maximum number of notes retained. A dry run produces one for every rejected row.
 const NOTES_MAX: usize = 200;
 const BAR_WIDTH: usize = 40;
 
-/// The counts in the importers' results.
+/// The count fields in an importer's result, with their labels.
 const COUNTS: [(&str, &str); 11] = [
     ("rows", english("Rows: {n}")),
     ("valid", english("Valid: {n}")),
@@ -76,7 +76,8 @@ pub fn form(kind: ImportKind, campaigns: Vec<String>, campaign: &str, translatio
     Form::new(translations.translate(title).to_owned(), fields, Purpose::Import(kind))
 }
 
-/// The form's file. Terminals quote the path of a file that is dropped on them.
+/// The file path entered in the form. Quotes are stripped, because terminals add them when a file is dragged and
+/// dropped.
 pub fn path(form: &Form) -> PathBuf {
     let path = form.value("file").trim_matches(['\'', '"']);
     match path.strip_prefix("~/").zip(std::env::var_os("HOME")) {
@@ -126,7 +127,7 @@ pub struct ImportPage {
 }
 
 impl ImportPage {
-    /// A run that is about to start: the import of a previewed file, or else the preview.
+    /// Prepares a run: the real import if the file has been `previewed`, otherwise a dry run.
     pub fn new(kind: ImportKind, form: Form, previewed: Option<FileDigest>) -> Self {
         let is_dry_run = previewed.is_none();
         Self {
@@ -240,7 +241,7 @@ impl ImportPage {
             if index == NOTES_MAX / 2 && self.omitted_notes > 0 {
                 lines.push((format!("… +{}", self.omitted_notes), Tone::Dim));
             }
-            // The preview's table shows these mappings.
+            // Skip notes about column mappings, which the preview table already shows.
             let is_mapping = note.trim().split_once(" -> ").is_some_and(|(heading, field)| {
                 self.columns.iter().any(|column| column.heading == heading && column.field.as_deref() == Some(field))
             });
@@ -252,7 +253,7 @@ impl ImportPage {
     }
 
     fn progress_bar(&self) -> String {
-        // Leads take two passes: do-not-call marks go first.
+        // A lead import makes two passes over the file; the first stores the do-not-call entries.
         let passes = if self.run.kind == ImportKind::Leads { 2 } else { 1 };
         let done = ((self.passes * self.rows + self.done) / passes).min(self.rows);
         let percent = usize::try_from(done * 100 / self.rows.max(1)).unwrap_or(100);

@@ -28,7 +28,7 @@ macro_rules! hints {
 
 static ENTRIES: LazyLock<Vec<Entry>> = LazyLock::new(|| {
     let mut all: Vec<Entry> = ops::all().flat_map(entries).collect();
-    // A command named like an earlier operation is its synonym.
+    // A command with the same title as an earlier operation duplicates it, so drop it.
     let mut titles = BTreeSet::new();
     all.retain(|entry| titles.insert(entry.title.clone()) || entry.tag.is_none());
     all
@@ -83,12 +83,13 @@ pub fn lists() -> impl Iterator<Item = &'static Entry> {
     all().filter(|entry| entry.table.is_some())
 }
 
-/// The list with this title. A hand-written view shares the title of the list that it shows.
+/// Finds a list by title. A built-in view has the same title as the API list that it displays.
 pub fn list(title: &str) -> Option<&'static Entry> {
     lists().find(|entry| entry.title == title)
 }
 
-/// Excludes logins, file transfers, the agent desktop's operations, and configuration, which has its own forms.
+/// Whether the console offers this operation as a generic list or action. Excludes logins, file transfers, the agent
+/// desktop's operations, and configuration, which has its own forms.
 pub fn is_offered(operation: &Operation) -> bool {
     !(operation.hints.contains(&Hint::Hidden)
         || operation.flags.contains(&Flag::Unlisted)
@@ -236,7 +237,7 @@ impl Entry {
         all().find(|entry| entry.operation.method == "POST" && entry.operation.path == self.operation.path)
     }
 
-    /// The operation with this method on a row's own path.
+    /// Finds the operation that applies this HTTP method to a single row of the list.
     pub fn item_action(&self, method: &str) -> Option<&'static Self> {
         let item = self.item_paths().into_iter().next()?;
         all().find(|entry| {
@@ -254,7 +255,7 @@ impl Entry {
         let keys = self.key().iter().filter(|field| action.input(field).is_some());
         let mut keys: Arguments = keys.map(|field| (field.clone(), row[field].clone())).collect();
         if let Some(bound) = self.item_paths().iter().find_map(|item| bind_path(item, action.operation.path, row)) {
-            // The query may take the row's version, or part of its key, like the client of a DNC entry.
+            // Query parameters may take the row's version, or part of its key, such as the client of a DNC entry.
             if action.is_mutating() {
                 keys.extend(row.get("version").map(|version| ("version".to_owned(), version.clone())));
             }
@@ -267,7 +268,7 @@ impl Entry {
             return Some(keys);
         }
         let input = action.input(self.noun()?).filter(|input| input.kind == FieldKind::Text)?;
-        // A command acts on its first input; `call prefer` merely names an agent.
+        // A command's subject is its first input. For example, `call prefer` takes an agent, but acts on a call.
         if action.tag.is_some() && action.inputs.first()?.name != input.name {
             return None;
         }
@@ -308,7 +309,7 @@ impl Entry {
     }
 }
 
-/// The parameters of `path`, if it is at or below a row's `item` path.
+/// Fills the parameters of `path` from `row`. `None` unless `path` equals or extends the row's `item` path.
 fn bind_path(item: &str, path: &str, row: &Value) -> Option<Arguments> {
     let (mut bound, mut segments) = (Arguments::new(), path.split('/'));
     for expected in item.split('/') {

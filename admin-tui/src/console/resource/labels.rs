@@ -36,7 +36,8 @@ pub fn input(input: &Property, translations: &Translations) -> String {
     translated(&label, translations)
 }
 
-/// A translated state. The plain word often has a narrower translation, such as that of a paused agent.
+/// Translates a state. The `state NAME` key is tried first, because the translation of the bare word is often too
+/// specific: that of "paused" refers to agents.
 pub fn state(name: &str, translations: &Translations) -> String {
     let name = name.replace('_', " ");
     translations.find(&format!("state {name}")).unwrap_or_else(|| translations.translate(&name)).to_owned()

@@ -1,4 +1,4 @@
-//! The open lists and their pages. Only the page under the cursor is polled.
+//! Pagination state of the open generic lists. Only the page that contains the selected row is polled.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -60,7 +60,7 @@ fn paging(entry: &Entry) -> (Option<&'static str>, Option<&'static str>) {
     (first(["last", "limit"]), first(["before", "after"]))
 }
 
-/// True for a parameter that paging sets.
+/// Whether this parameter is set by pagination rather than by the user.
 pub fn is_paging(entry: &Entry, name: &str) -> bool {
     entry.table.is_some() && paging(entry).1.is_some() && ["last", "limit", "before", "after"].contains(&name)
 }
@@ -94,12 +94,12 @@ impl Listing {
         self.pages.last().is_some_and(|page| page.is_truncated || page.next.is_some() && self.pages.len() >= PAGES_MAX)
     }
 
-    /// True if rows arrive page by page, so that their order must stay.
+    /// Whether the list is fetched page by page, in which case the server's row order must be preserved.
     pub fn is_paged(&self) -> bool {
         paging(self.entry).1.is_some()
     }
 
-    /// Paged lists are history or large tables, which are expensive to poll.
+    /// How often to refresh the list. Paginated lists are histories or large tables, which are expensive to poll.
     pub fn freshness(&self) -> Freshness {
         if self.pages.len() > 1 {
             Freshness::VerySlow
@@ -159,7 +159,7 @@ impl Listing {
         match self.pages.get_mut(index) {
             Some(old) if *old == page => return false,
             Some(old) if old.next == page.next => *old = page,
-            // Later pages would overlap or leave a gap.
+            // The next-page cursor has changed, so drop the later pages, which would overlap or leave a gap.
             _ => {
                 self.pages.truncate(index);
                 self.pages.push(page);
@@ -178,7 +178,8 @@ impl Listing {
             if field.is_some() {
                 return response.get("next").or(response.get("cursor"));
             }
-            // Lists paged by sequence number also limit a page's bytes, so only an empty page ends them.
+            // Lists paginated by sequence number also cap the bytes per page, so a short page is not necessarily the
+            // last; only an empty one is.
             let is_sequence = self.entry.input(name)?.kind == FieldKind::Integer;
             let last = rows.last().filter(|_| is_full || is_sequence)?;
             Some(last.get("cursor").unwrap_or(last))
@@ -201,7 +202,8 @@ impl Listing {
         }
     }
 
-    /// The cursor of a row without one: its key, except for parts that the query sets, joined by dots.
+    /// Builds a cursor for a row that has none, by joining its key fields with dots. Fields after the first are omitted
+    /// if they are also query parameters.
     fn row_cursor(&self, row: &Value) -> String {
         let parts = self.entry.key().iter().enumerate();
         let parts = parts.filter(|(index, field)| *index == 0 || self.entry.input(field).is_none());

@@ -1,4 +1,5 @@
-//! The operations that the user may use. The node enforces them; the console only hides the others.
+//! The operations that the user is permitted. The node enforces permissions; the console only uses them to hide
+//! forbidden operations.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ impl Permissions {
         }
     }
 
-    /// What a role may use with any scope.
+    /// The operations granted to a role, regardless of scope.
     pub fn of_role(role: &str) -> Self {
         let granted = ops::all().chain(ops::COMMANDS).filter(|operation| match (role, operation.access) {
             ("supervisor", Access::Roles([grant, _, _]))

@@ -1,4 +1,4 @@
-//! The API list and JSON behind a row, so that hand-written views get generic actions too.
+//! Maps a row of any view to its API list and JSON, so that built-in views can offer generic actions too.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,8 @@ use super::catalogue::{self, Entry};
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 
-/// A row's list and fields. If only its id is known, that is the only field.
+/// Returns the API list that a row belongs to, and the row's JSON. If the row is not loaded, the JSON contains only its
+/// ID.
 pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)> {
     let id = target.id.as_str();
     let (title, row) = match target.kind {
@@ -51,7 +52,7 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
     Some((list, if row.is_null() { json!({ key: id }) } else { row }))
 }
 
-/// The hand-written page of the object that a field names.
+/// The kind of built-in detail page that a field with this name links to.
 pub fn linked_kind(field: &str) -> Option<TargetKind> {
     Some(match field {
         "agent" => TargetKind::Agent,

@@ -60,7 +60,7 @@ impl Schema {
         self.properties_of(&self.resolve(&self.root)["properties"][name]["items"])
     }
 
-    /// The `type` and the other properties of each variant, if it is or flattens a tagged enum.
+    /// If the schema is a tagged enum or flattens one, returns each variant's `type` tag and its other properties.
     pub fn variants(&self) -> Vec<(String, Vec<Property>)> {
         let root = self.resolve(&self.root);
         let parts = items(&root["allOf"]).chain([root]);
@@ -142,7 +142,8 @@ impl Schema {
     }
 }
 
-/// Most enumerations are strings whose description starts with their values in backticks.
+/// Extracts the allowed values from a description. Most enumerations are declared as plain strings, with a description
+/// that starts by listing the values in backticks.
 fn documented_choices(description: &str) -> Vec<String> {
     let clause = description.split(['.', ';']).next().unwrap_or_default();
     let mut values: Vec<String> = clause.split('`').skip(1).step_by(2).map(str::to_owned).collect();

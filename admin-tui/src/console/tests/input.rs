@@ -126,7 +126,7 @@ fn keys_act_on_selection_and_u_undoes() {
         let effects = console.keys(keys);
         assert_eq!(console.complete_action(effects), WriteRequest::Command(action), "{keys:?}");
         assert_eq!(console.app.mode, Mode::Browse);
-        // A transfer completes only on its event.
+        // A transfer is only shown as complete once its event arrives.
         console.send(super::transfers::transfer_ended("call_1", 200));
         let screen = console.screen(SIZE);
         assert!(screen.contains("done: "), "{keys:?}: {screen}");

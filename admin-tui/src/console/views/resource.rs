@@ -61,7 +61,7 @@ fn column_cell(ctx: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     match time.and_then(|time| time.parse::<jiff::Timestamp>().ok()) {
         Some(time) => text_cell(&time.to_zoned(ctx.model.zone()).strftime("%Y-%m-%d %H:%M").to_string())
             .with_sort_key(time.as_millisecond().unsigned_abs()),
-        // Shifts are in local time already.
+        // Shift times are already in local time, so they need no conversion.
         None => time.map_or_else(|| value_cell(ctx, name, value), |time| text_cell(&time.replacen('T', " ", 1))),
     }
 }
@@ -85,7 +85,8 @@ fn value_cell(ctx: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     }
 }
 
-/// A row's id, preceded by its name or first column if the id is opaque.
+/// A row's display name: its ID, preceded by its name or first column. `None` if that field is already part of the ID,
+/// or is empty or a time.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let listing = model.resources.stack.last()?;
     let (record, first) = (listing.row(id)?, listing.entry.table.as_ref()?.fields.first()?);

@@ -20,8 +20,8 @@ impl Leader {
         Self { clock, elapsed: 0, steps: Vec::new() }
     }
 
-    /// Runs with the given voter clock errors, the leader's first; omitted voters are down. Returns the error of
-    /// cluster time.
+    /// Runs for `ms` with these errors in the voters' system clocks. The first is the leader's, and voters without an
+    /// entry are down. Returns the resulting error of cluster time.
     fn run(&mut self, ms: i64, errors: &[i64]) -> i64 {
         let mut now = BootTime::default();
         for _ in 0..ms / 100 {

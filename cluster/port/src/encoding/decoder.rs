@@ -1,8 +1,9 @@
-//! A type-directed MessagePack deserializer.
+//! A MessagePack deserializer designed to keep generated code small.
 //!
-//! `rmp_serde` dispatches on the marker, so each visitor instantiates the code for every marker: with hundreds of row
-//! types, that is more machine code than the state machine itself. Here the requested type selects one visitor method,
-//! and all parsing is non-generic. The generic functions avoid `?` and combinators, each of which is instantiated too.
+//! `rmp_serde` dispatches on the type marker in the input, so each visitor is monomorphised for every marker. With
+//! hundreds of row types, that produces more machine code than the state machine itself. Here the requested Rust type
+//! selects a single visitor method, and all parsing is non-generic. The generic functions avoid `?` and combinators,
+//! because those would be monomorphised for every type too.
 
 use std::fmt;
 
@@ -14,13 +15,13 @@ use serde::de::{
 use super::EncodingError;
 use super::token::{self, Token};
 
-/// Nested arrays, maps and variants. The deepest records hold a site with skill rules, whose parentheses are bounded
-/// (`limits::SKILL_RULE_DEPTH`).
+/// The maximum nesting depth of arrays, maps and variants. The deepest records are sites with skill rules, whose
+/// nesting is bounded by `limits::SKILL_RULE_DEPTH`.
 pub(super) const DEPTH_MAX: usize = 192;
 
 type Result<T> = std::result::Result<T, EncodingError>;
 
-/// `?` without the conversion.
+/// Like `?`, but without the `From` conversion of the error.
 macro_rules! attempt {
     ($result:expr) => {
         match $result {
@@ -42,7 +43,7 @@ impl<'de> Decoder<'de> {
         Self { input, pending: None, depth: 0 }
     }
 
-    /// Fails unless the input is consumed.
+    /// Returns an error if any input remains.
     pub(super) fn finish(&self) -> Result<()> {
         match self.input.len() {
             0 => Ok(()),
@@ -124,7 +125,8 @@ impl<'de> Decoder<'de> {
         }
     }
 
-    /// A unit variant is its name, and any other a map from its name to its content.
+    /// A unit variant is encoded as its name. Any other variant is encoded as a single-entry map from its name to its
+    /// content.
     fn enter_variant(&mut self) -> Result<Container<'de>> {
         match self.next()? {
             Token::Map(1) => self.enter(1, Source::Input),
@@ -276,7 +278,8 @@ enum Source<'de> {
     Fields(&'static [&'static str]),
 }
 
-/// Visitors get it by value, because a reference would instantiate serde's forwarding methods too.
+/// Gives a visitor access to a container's elements. It is passed by value, because passing a reference would also
+/// instantiate serde's forwarding methods.
 struct Access<'a, 'de> {
     decoder: &'a mut Decoder<'de>,
     container: &'a mut Container<'de>,
@@ -316,7 +319,7 @@ impl<'de> SeqAccess<'de> for Access<'_, 'de> {
         Ok(if self.advance() { Some(attempt!(T::deserialize(&mut *self.decoder))) } else { None })
     }
 
-    /// Serde caps what it allocates for a hint at 1 MiB.
+    /// The length comes from the input, but serde preallocates at most 1 MiB for a size hint.
     fn size_hint(&self) -> Option<usize> {
         Some(self.container.remaining)
     }

@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 use self::decoder::Decoder;
 pub use self::strings::rewrite_strings;
 
-/// A larger scratch buffer is not reused.
+/// Scratch buffers that grow beyond this size are released instead of reused.
 const SCRATCH_BYTES_MAX: usize = 128 << 10;
 
 thread_local! {
@@ -80,8 +80,8 @@ fn finish(mut scratch: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Appends the encoding of `value`. If serialization fails, which none of our types does, nothing is appended: readers
-/// reject that, whereas a panic could stop every node.
+/// Appends the encoding of `value` to `bytes`. None of our types fails to serialize. If one did, nothing would be
+/// appended and readers would reject the empty record, which is safer than a panic that could stop every node.
 pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
     let start = bytes.len();
     let mut writer = rmp_serde::Serializer::new(&mut *bytes).with_struct_map().with_bytes(BytesMode::ForceAll);
@@ -108,8 +108,8 @@ pub fn encode_row<T: Serialize>(row: &T) -> Vec<u8> {
     encode(row)
 }
 
-/// Decodes a row's value; `None` if it is invalid. A [`strict`] thread unwinds instead, so use [`decode`] for bytes
-/// that may be of another type.
+/// Decodes a row's value, or returns `None` if it is invalid. On a [`strict`] thread an invalid row unwinds instead, so
+/// use [`decode`] if the bytes may hold a different type.
 pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let row = decode(bytes).ok();
     if row.is_none() {

@@ -1,7 +1,8 @@
-//! Strict threads, on which a failed read unwinds instead of returning nothing.
+//! Strict mode for threads: a failed storage read unwinds instead of returning an empty result.
 //!
-//! Rows are read without `Result`, because `apply` has no way to fail. A request or job would take the empty result for
-//! the end of a list, so their threads are strict, and the error is caught where the request or job began.
+//! The row-reading API does not return `Result`, because `apply` cannot fail. An API request or background job would
+//! mistake an empty result for the end of a list, so their threads enable strict mode, and the error is caught at the
+//! entry point of the request or job.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -20,7 +21,7 @@ pub fn enable() {
     IS_STRICT.set(true);
 }
 
-/// Unwinds on a strict thread, without running the panic hook. Returns on any other.
+/// On a strict thread, unwinds without running the panic hook. On other threads, does nothing.
 #[cold]
 pub fn abort(cause: &dyn Display) {
     if IS_STRICT.get() && !std::thread::panicking() {
@@ -36,7 +37,7 @@ pub fn message(payload: Box<dyn Any + Send>) -> String {
     }
 }
 
-/// Continues an [`abort`] from another thread. Returns for any other panic.
+/// Resumes unwinding if the payload comes from an [`abort`] on another thread. Does nothing for other panics.
 pub fn propagate(payload: Box<dyn Any + Send>) {
     if payload.downcast_ref::<String>().is_some_and(|message| message.starts_with(PREFIX)) {
         resume_unwind(payload);

@@ -1,7 +1,7 @@
 //! Rewrites the strings in an encoded record of unknown type, and preserves all other bytes.
 //!
-//! One rule can thus scan the strings of every row, including those of future tables. The output has the same format as
-//! that of `encode`.
+//! This lets a single rewrite function process the rows of every table, including tables added later. The output has
+//! the same format as that of `encode`.
 
 use super::decoder::DEPTH_MAX;
 

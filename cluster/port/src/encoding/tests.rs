@@ -69,7 +69,7 @@ prop_compose! {
     }
 }
 
-/// Both results, re-encoded so that NaN compares equal.
+/// Decodes with our decoder and with `rmp_serde`. The results are re-encoded, so that NaN values compare equal.
 fn decode_with_both(bytes: &[u8]) -> [Option<Vec<u8>>; 2] {
     let mut rest = bytes;
     let reference = rmp_serde::from_read::<_, Record>(&mut rest).ok().filter(|_| rest.is_empty());

@@ -95,7 +95,7 @@ positional! {
 }
 
 impl<'a> CallDigest<'a> {
-    /// The digest of a CDR. `customer` resolves merges.
+    /// Builds the digest of a CDR. `customer` returns the customer ID after merges.
     pub fn new(cdr: &'a CdrRow, customer: impl FnOnce() -> Option<CustomerId>) -> Self {
         let (attribution, outcomes) = (cdr.attribution(), cdr.counted_outcomes());
         let events = cdr.counted.iter().map(|counted| counted.event);

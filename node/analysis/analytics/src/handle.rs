@@ -34,7 +34,7 @@ pub struct Analytics {
 }
 
 impl Analytics {
-    /// The file is created or opened on first use.
+    /// Creates the handle. The SQLite file is created or opened on first use.
     pub fn new(cluster: &Cluster, state: &SharedState) -> Arc<Self> {
         Arc::new(Self {
             sqlite: SqliteReplica::new(cluster.clone(), state.clone()),
@@ -55,7 +55,7 @@ impl Analytics {
         self.sqlite.path()
     }
 
-    /// Feeds the file until it has everything that this node has applied, or until the timeout. Blocks.
+    /// Updates the SQLite file until it has every change that this node has applied, or until the timeout. Blocks.
     ///
     /// # Errors
     /// The feed failed. A timeout is reported in the progress instead.
@@ -72,7 +72,7 @@ impl Analytics {
         self.sqlite.health.lock().progress.clone()
     }
 
-    /// Begins a read transaction on the file as it is. Blocks.
+    /// Begins a read transaction on the SQLite file without catching up first. Blocks.
     pub fn read(&self) -> Result<Connection, ReportingDbError> {
         Ok(self.sqlite.read()?.0)
     }
@@ -138,7 +138,7 @@ impl Analytics {
         result
     }
 
-    /// This node's file, and its view of PostgreSQL.
+    /// The status of this node's SQLite replica, and of PostgreSQL as this node sees it.
     pub fn status(&self) -> Vec<ReportingCopy> {
         let node = NodeId(self.cluster.node());
         let sqlite = self.sqlite.health.lock().view(node.to_string(), "sqlite");

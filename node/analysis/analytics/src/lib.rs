@@ -1,5 +1,7 @@
-//! The reporting database, a derived and disposable replica of the history for SQL and search, and the queue and agent
-//! [`statistics`], which are read from the replicated counters.
+//! Reporting and statistics.
+//!
+//! The reporting database is a replica of the history, used for SQL queries and search, that can be rebuilt at any
+//! time. The queue and agent [`statistics`] are read directly from the replicated counters.
 
 pub mod cdr_summary;
 mod feed;

@@ -1,4 +1,5 @@
-//! Asterisk's `queue_log` and CSV CDRs (`Master.csv`) as call history. Both have several lines per call.
+//! Reads call history from Asterisk's `queue_log` and CSV CDRs (`Master.csv`). Both formats have several lines per
+//! call.
 
 mod cdr;
 mod queue_log;
@@ -56,13 +57,13 @@ pub struct CallLog {
     pub calls: Vec<LoggedCall>,
     /// When each member was logged in and not paused; only a `queue_log` has that.
     pub presence: Vec<(String, Timestamp, Timestamp)>,
-    /// The transfers by agents; CDRs do not mark them.
+    /// The number of transfers by agents. Always 0 for CDRs, which do not mark transfers.
     transfers: usize,
-    /// The dial plan answers first, so the CDRs count waits as talk time.
+    /// True if the dial plan answers calls before queueing them, so that the CDRs count wait time as talk time.
     pub has_hidden_waits: bool,
     /// User-facing notes on assumptions and skipped data.
     pub notes: Vec<String>,
-    /// A `queue_log`, whose times are UTC.
+    /// True if the source is a `queue_log`, whose times are UTC.
     is_queue_log: bool,
 }
 
@@ -93,8 +94,8 @@ impl CallLog {
         Err(Error::new(format!("the log has no calls to queue \"{}\"", excerpt(queue)), next))
     }
 
-    /// Calls to one or all queues per half-hour of local time. A day without a call to any queue has no data, since a
-    /// rotated log may be missing.
+    /// Counts the calls to one or all queues per half-hour of local time. A day without a call to any queue is treated
+    /// as missing data rather than zero, since a rotated log may be missing.
     pub fn series(&self, zone: Option<&TimeZone>, queue: Option<&str>) -> Series {
         let local = zone.cloned().unwrap_or(TimeZone::UTC);
         let mut calls = BTreeMap::new();
@@ -111,7 +112,7 @@ impl CallLog {
             }
             (first, last) = (first.min(start), last.max(start));
         }
-        // The log begins and ends within a day.
+        // The first and last days are partial, so drop the intervals outside the logged period.
         calls.retain(|start, _| (first..=last).contains(start));
         let mut series = Series::new(INTERVAL_MIN, calls);
         series.is_utc = self.is_queue_log && zone.is_none();
@@ -174,7 +175,8 @@ fn check_size(entries: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// A duration of up to a day. Asterisk logs a Unix time instead when it has missed a start.
+/// Parses a duration in seconds, rejecting values above one day: Asterisk logs a Unix timestamp instead when it has no
+/// start time.
 fn seconds(text: &str) -> Option<i64> {
     let whole = text.split('.').next()?.parse::<i64>().ok();
     whole.filter(|seconds| (0..=86_400).contains(seconds))

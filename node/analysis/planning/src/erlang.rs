@@ -74,11 +74,11 @@ impl Load {
         }
     }
 
-    /// Sums over the position that an arriving caller takes, with time in units of the patience.
+    /// Erlang A. Sums over the queue position of an arriving caller, with time in units of the mean patience.
     ///
-    /// From position k, a caller is answered with probability `capacity / (capacity + k)`, after exponential stages
-    /// with the rates `capacity + 1` to `capacity + k`. The number of such stages that fit into the threshold has
-    /// a negative binomial distribution.
+    /// A caller at position k is answered with probability `capacity / (capacity + k)`, after exponential stages with
+    /// the rates `capacity + 1` to `capacity + k`. The number of stages completed within the threshold has a negative
+    /// binomial distribution.
     fn with_abandonment(self, agents: u32, patience_s: f64) -> Service {
         let capacity = f64::from(agents) * patience_s / self.handling_s;
         let (arrivals, threshold) = (self.calls_per_s * patience_s, self.target_s / patience_s);

@@ -1,6 +1,6 @@
-//! Call volume forecasts: each day's total, spread over an intraday profile.
+//! Call volume forecasts: predicts each day's total, and spreads it over an intraday profile.
 //!
-//! The constants are the same for every series. Trends are not extrapolated.
+//! The model's constants are fixed rather than tuned per series. Trends are not extrapolated.
 
 #[cfg(test)]
 mod accuracy;
@@ -110,9 +110,9 @@ pub struct Model {
     minutes: Vec<u16>,
     interval_min: u16,
     holidays: Holidays,
-    /// The volume of past holidays while open, relative to normal days.
+    /// The call volume of past holidays during their opening hours, relative to normal days.
     holiday_factor: Option<f64>,
-    /// The four-week mean of each weekday, if it replaces the fit.
+    /// The four-week mean of each weekday. Set if validation chose it over the fitted model.
     fallback: Option<[Vec<f64>; 7]>,
 }
 
@@ -250,7 +250,7 @@ fn weekday(date: Date) -> usize {
     date.weekday().to_monday_zero_offset().unsigned_abs().into()
 }
 
-/// `length` values around an index, moved inwards at the ends.
+/// A window of `length` values centred on `index`, shifted as needed to stay within the slice.
 fn window<T>(values: &[T], index: usize, length: usize) -> &[T] {
     let end = (index.saturating_sub(length / 2) + length).min(values.len());
     &values[end.saturating_sub(length)..end]

@@ -10,7 +10,7 @@ use strowger_formats::table::{CellFormat, Error, Field, Schema, Table};
 use crate::local_time::{self, DAY_MIN, at_minute, minute_of, time_of_day};
 use crate::{for_each_row, grid_cells, limits};
 
-/// The field of columns whose heading is a time of day.
+/// The field assigned to columns whose heading is a time of day, in a file with one row per day.
 const GRID: &str = "calls_at";
 
 /// The columns `start,calls` or `date,time,calls`, or `date` and a column for each time of day.

@@ -1,4 +1,4 @@
-//! Shift tables: their reader, and the rules that turn rows into a schedule without overlaps.
+//! Reads shift tables, and turns their rows into a schedule without overlaps.
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime};
@@ -11,12 +11,12 @@ use crate::local_time::{self, time_of_day};
 use crate::series::date_field;
 use crate::{for_each_row, grid_cells, limits};
 
-/// The name of the activity of taking calls.
+/// The activity name for time spent taking calls.
 pub const WORK: &str = "work";
 const OFF: &str = "off";
 const WORK_WORDS: &str = "work working shift calls phone phones onqueue inbound ready arbeit telefon 上班 工作 接听";
 const OFF_WORDS: &str = "off dayoff leave vacation holiday sick frei urlaub krank 休 休息 休假 请假";
-/// The field of columns whose heading is a date.
+/// The field assigned to columns whose heading is a date, in a roster with one row per agent.
 const GRID: &str = "shift_on";
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
@@ -166,10 +166,11 @@ fn check_count(count: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Sorts entries by agent and start, cuts other activities out of work, and assigns adjoining entries to one day.
+/// Sorts entries by agent and start, subtracts breaks and other activities from working time, and assigns contiguous
+/// entries to the day on which their shift starts.
 ///
 /// # Errors
-/// There are none or too many, or an agent's entries conflict.
+/// There are no entries or too many, or an agent's entries conflict.
 pub fn arrange(mut shifts: Vec<Shift>) -> Result<Vec<Shift>, Error> {
     if shifts.is_empty() {
         return Err(Error::new("there are no shifts", "add rows with agent, date, start and end"));
@@ -223,7 +224,7 @@ fn assign_days(parts: &mut [Shift]) {
     }
 }
 
-/// Rejects work on a day off, and a break after midnight that has the date of the evening before.
+/// Rejects work on a day off, and a night shift's break after midnight that was entered under the previous day's date.
 fn check_days(parts: &[Shift]) -> Result<(), Error> {
     for (index, part) in parts.iter().enumerate().filter(|(_, part)| part.activity.is_some()) {
         let later = parts[index + 1..].iter().take_while(|other| other.day <= part.day);

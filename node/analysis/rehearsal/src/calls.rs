@@ -61,7 +61,8 @@ pub struct CallList {
 }
 
 impl CallList {
-    /// A CDR has one row for all parts of a transferred call, and an export does not mark it.
+    /// Warns if the file has transfers that cannot be replayed. A CDR has a single row for all parts of a transferred
+    /// call, and an export does not mark it as transferred.
     pub fn transfer_warning(&self, table: &Table) -> Option<String> {
         let is_unmarked = table.has("answered_by") && !table.has("transfers") && !table.has("transfer_to");
         let subject = match self.transferred {
@@ -218,7 +219,7 @@ impl<'t> Cells<'t> {
             return Err(self.invalid("dtmf", "use digits, * and #, with a space between answers"));
         }
         if self.text("direction") == "through" {
-            // The CDR names the outbound trunk.
+            // For a trunk-to-trunk call, the CDR names the outbound trunk rather than the inbound one.
             trunk.clear();
         }
         Ok(Profile { number, queue, dtmf, priority, trunk, transfer_to: self.text("transfer_to").to_owned() })
@@ -233,7 +234,8 @@ impl<'t> Cells<'t> {
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
         let was_answered =
             |ms: &u64| *ms > 0 || parse_bool(&disposition) == Some(true) || self.text("answered_by") == "person";
-        // Closed and blocked calls may have been bound for a queue, and voicemail may be a queue's overflow.
+        // A call without a queue does not always count as unqueued: after-hours and blocked calls may have been meant
+        // for a queue, and voicemail may be a queue's overflow.
         let is_unqueued = self.table.has("queue")
             && self.text("queue").is_empty()
             && self.text("answered_by") != "mailbox"

@@ -1,4 +1,4 @@
-//! The node and trunk failures of `--fail` and `--chaos`.
+//! The node and trunk failures injected by `--fail` and `--chaos`.
 
 use std::fmt;
 

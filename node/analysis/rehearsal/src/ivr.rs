@@ -9,7 +9,7 @@ use strowger_model::ivr::flow::direct_dial::DirectDial;
 use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
 use strowger_model::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
 
-/// Path costs. One menu or flow costs 1, so a caller prefers any path by DTMF to a timeout.
+/// Path costs. Each menu or flow on a path costs 1, so a caller prefers any DTMF path to waiting for a timeout.
 const TIMEOUT_COST: u32 = 100;
 const OTHER_QUEUE_COST: u32 = 100_000;
 const NO_QUEUE_COST: u32 = 200_000;
@@ -69,7 +69,7 @@ impl Navigator {
         let takes_branch = |variable: &str, digits: &String| {
             steps.iter().any(|step| matches!(step, FlowStep::When { name, is, .. } if name == variable && is == digits))
         };
-        // Any other input must not take a branch by accident.
+        // For variables that the chosen path does not depend on, pick digits that match no branch.
         let input = |variable: &str, length: usize| {
             let neutral = || {
                 (1..=9).map(|digit: u8| digit.to_string().repeat(length)).find(|digits| !takes_branch(variable, digits))
@@ -188,7 +188,7 @@ pub fn take_dtmf(dtmf: &mut &str, expected: &ExpectedInput) -> Option<MenuAnswer
     Some(if length == 0 { MenuAnswer::NoInput } else { MenuAnswer::Digits(digits.to_owned()) })
 }
 
-/// Takes a whole extension, or else one option.
+/// Consumes a whole extension number from `dtmf` if it starts with one, and otherwise a single menu option.
 fn take_direct_dial(dtmf: &mut &str, dial: &DirectDial) -> Option<MenuAnswer> {
     let rest = (*dtmf).trim_start_matches([' ', ',']);
     let (number, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());

@@ -23,7 +23,8 @@ impl RecordedCalls {
         }
         let queues = &centre.model.site.queues;
         for record in rehearsal.traffic.list.records.iter().filter(|record| record.unqueued_ms.is_none()) {
-            // If the two draws disagree, `--to` distributes the call and its real queue is unknown.
+            // Resolve the route with both extreme random values. If the queues differ, `--to` assigns this call at
+            // random and its real queue is unknown.
             let [queue, other] =
                 [0.0, 0.999_999].map(|draw| centre.routes.select(record.profile, draw).0.navigator.queue.as_ref());
             let spec = queue.and_then(|queue| queues.get(queue)).or(queues.values().next());

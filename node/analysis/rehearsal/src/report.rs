@@ -53,7 +53,7 @@ pub struct Metric {
     pub recorded: Option<f64>,
 }
 
-/// In display order; an object in JSON.
+/// Metrics in display order. They serialise as a JSON object.
 pub struct Metrics(pub Vec<Metric>);
 
 impl Metrics {
@@ -88,7 +88,7 @@ pub struct ScenarioReport {
     /// The formula and targets behind `service_level`.
     pub service_level_basis: String,
     pub totals: Metrics,
-    /// These add up to the simulated calls.
+    /// The call count for each outcome. The counts add up to the number of simulated calls.
     pub outcomes: Metrics,
     pub queues: BTreeMap<String, Metrics>,
     pub intervals: Vec<Interval>,
@@ -210,7 +210,8 @@ fn add_recorded(rehearsal: &Rehearsal<'_>, report: &mut ScenarioReport) {
     }
 }
 
-/// After a rollback the metrics describe the baseline, and would flatter the candidate.
+/// Warns about canaries that rolled back. From then on the metrics reflect the baseline configuration, which would make
+/// the candidate look better than it is.
 fn rollback_warnings(scenario: usize, runs: &[Run]) -> Vec<String> {
     let mut counts = BTreeMap::<&str, usize>::new();
     for name in runs.iter().flat_map(|run| &run.rolled_back) {

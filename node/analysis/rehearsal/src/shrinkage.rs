@@ -1,6 +1,7 @@
 //! Shrinkage: the fraction of planned working time in which agents take no calls.
 //!
-//! It is measured by its effect. Counting pauses would miss slow answers, long wrap-up and unlogged absence.
+//! It is calibrated by finding the value that reproduces a recorded service level. Counting pauses instead would miss
+//! slow answers, long wrap-up and unlogged absence.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::scenario::Rehearsal;
 use crate::{RehearseOptions, simulate_all};
 
 const PERCENT_MAX: u32 = 90;
-/// A short history is replayed several times per step, up to about this many calls.
+/// A short history is replayed several times per calibration step, up to about this many calls in total.
 const CALIBRATION_CALLS: usize = 6_000;
 /// A fit that misses the recorded service level by more than this gets a warning.
 const TOLERANCE: f64 = 0.03;
@@ -49,7 +50,7 @@ pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
     while !range.is_empty() {
         let percent = (range.start + range.end - 1) / 2;
         past.shrinkage = f64::from(percent) / 100.0;
-        // Without shrinkage, only the first run is a replay.
+        // With zero shrinkage, runs after the first would be bootstrap samples rather than replays.
         past.runs = if percent == 0 { 1 } else { runs };
         let levels: f64 =
             simulate_all(&past)?.iter().filter_map(|run| service_level(&run.total, formula(&past.scenarios[0]))).sum();

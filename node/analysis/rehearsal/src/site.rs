@@ -87,8 +87,8 @@ fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
     aliases
 }
 
-/// Agents complete outcomes and fields within the wrap-up time, and accept and answer every chat. Callees are human and
-/// in the site's time zone.
+/// Simplifies the site to match the simulated behaviour: agents finish outcomes and required fields within the wrap-up
+/// time, and accept and answer every chat. Callees are never answering machines, and are in the site's time zone.
 fn model_desktops(site: &mut Site) {
     for queue in site.queues.values_mut() {
         queue.outcome = OutcomeRule::Optional;

@@ -52,8 +52,8 @@ impl Workload {
         Some(to.as_str())
     }
 
-    /// Rejects names that no site defines. A name that only the compared site defines is valid, since it may be what is
-    /// being compared.
+    /// Rejects queue, campaign and chat names that no site defines. A name defined only in the `--compare` site is
+    /// valid, since adding it may be the change under test.
     pub fn check(&self, scenarios: &[Scenario]) -> Result<(), OperatorError> {
         let require = |what: &str, name: &str, is_defined: fn(&Site, &str) -> bool| {
             if scenarios.iter().any(|scenario| is_defined(&scenario.centre.model.site, name)) {
@@ -119,7 +119,8 @@ impl Workload {
         warnings
     }
 
-    /// Warnings about the site's work sources that these options leave idle.
+    /// Warnings about the site's campaigns and web chats that get no simulated load with these options, and about
+    /// unknown transfer targets.
     pub fn site_warnings(&self, site: &Site, traffic: &Traffic) -> Vec<String> {
         let lacks = |volumes: &[(String, usize)], name: &str| volumes.iter().all(|(listed, _)| listed != name);
         let campaigns = site.records.campaigns.keys().map(CampaignName::as_str);

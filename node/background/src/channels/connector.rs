@@ -65,7 +65,7 @@ struct Health {
 struct Progress {
     has_succeeded: bool,
     failures: u32,
-    /// The connector counts as stalled if it has no success by this time.
+    /// The connector counts as stalled if it has not succeeded by this time.
     deadline: Option<Instant>,
 }
 

@@ -16,7 +16,8 @@ pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 /// How often a sender with an empty outbox checks its server.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(300);
-/// How long a successor waits for the result of a claimed message. A later result still counts.
+/// After a failover, how long the new node waits for the result of a message that the old node claimed. A result that
+/// arrives later is still recorded.
 pub const CLAIM_LEASE: Duration = Duration::from_secs(30);
 /// The delay after a claim that was not committed.
 pub const CLAIM_RETRY: Duration = Duration::from_millis(500);
@@ -65,7 +66,7 @@ pub const REFERENCES: u32 = 20;
 /// themselves.
 pub const AUTO_REPLY_INTERVAL_MS: u64 = 86_400_000;
 
-/// Without a `start_date`, the first connection queues the unread mail of two weeks.
+/// Without a `start_date`, the first connection queues unread mail from the last two weeks.
 pub const DEFAULT_START_MS: u64 = 14 * 86_400_000;
 /// Mail that arrived within an hour before the first connection counts as new, and gets the auto-reply.
 pub const FRESH_MAIL_MS: u64 = 3_600_000;

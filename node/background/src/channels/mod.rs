@@ -23,7 +23,8 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::channels::connector::Session;
 pub use crate::channels::email::unsubscribe::Subscriber;
 
-/// Makes this node's connector actors run on the current runtime, where parsing a large message cannot delay calls.
+/// Installs the driver for this node's connector actors. They run on the current runtime, where parsing a large message
+/// cannot delay calls.
 pub fn install(context: &Arc<NodeContext>) {
     let Some(host) = context.facade.actors() else {
         return;

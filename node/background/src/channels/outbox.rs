@@ -1,4 +1,5 @@
-//! An account's outbox as a queue of the job runner. Claims, attempts and order are kept by the state machine.
+//! Adapts an account's outbox to the job runner's queue interface. The state machine tracks claims, attempts and
+//! ordering.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +149,7 @@ impl<T: Transport> Queue for Outbox<T> {
 impl<T: Transport> Outbox<T> {
     async fn claim(&self) -> Result<Option<Job>, Failure> {
         let session = &self.session;
-        // A transport may wait for a connector that has its own alarm.
+        // A timeout is not a failure: the transport may be waiting for a connector that raises its own alarm.
         let Ok(ready) = timeout(limits::PROBE_INTERVAL, self.transport.ready(session)).await else {
             return Ok(None);
         };

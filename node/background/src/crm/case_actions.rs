@@ -139,7 +139,7 @@ impl ActionQueue {
                 Err(Failure::permanent("the lookup found nothing; correct the case and retry"))
             }
             Ok(LookupResult::Refused(error)) => Err(Failure::unclassified(error)),
-            // A server may crash on a single key.
+            // A 500 may be caused by this one key, so it does not prove a provider outage.
             Err(error) if error.ends_with("HTTP 500") => Err(Failure::unclassified(error)),
             Err(error) => Err(Failure::provider(error)),
         }

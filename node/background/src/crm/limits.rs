@@ -75,5 +75,6 @@ pub const SEGMENTATION_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 /// Customers scanned between checkpoints, even if nothing has changed.
 pub const SEGMENTATION_CHECKPOINT_ROWS: u64 = 20_000;
 
-/// Simultaneous case actions per webhook or lookup. It leaves most of a lookup's `at_once` to callers.
+/// Concurrent case actions per webhook or lookup. It is low, to leave most of a lookup's `at_once` concurrency limit
+/// for live calls.
 pub const CASE_ACTION_CONCURRENCY: usize = 2;

@@ -33,14 +33,16 @@ pub async fn run(context: Arc<NodeContext>) {
         ticker.tick().await;
         let (index, was_leader) = (context.state.read().meta.index, is_active_leader(&context));
         run_once(&context).await;
-        // Rules, imports and progress all come through the log. A new leader may still lack its lease.
+        // Rules, imports and progress all arrive through the log, so wait for a new entry. A new leader that is still
+        // waiting for its lease keeps polling instead.
         if was_leader || context.cluster.leader() != Some(context.cluster.node()) {
             context.until(|state| state.meta.index != index).await;
         }
     }
 }
 
-/// Advances segmentation if this node leads and a round is due. One call begins a round, and the next one runs it.
+/// Advances segmentation if this node is the leader and a round is due. One invocation starts a round, and the next one
+/// processes it.
 pub async fn run_once(context: &Arc<NodeContext>) {
     if !is_active_leader(context) {
         return;

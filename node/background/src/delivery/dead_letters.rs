@@ -7,7 +7,8 @@ use strowger_service::NodeContext;
 
 use crate::delivery::limits;
 
-/// False if the list is full or the commit failed. The job must then stay in its source.
+/// Adds a dead letter. Returns false if the list is full or the commit failed, in which case the job must stay in its
+/// source queue.
 pub async fn add(context: &NodeContext, tenant: &TenantId, delivery: Delivery, reason: &str) -> bool {
     let change = DeadLetterChange::Rejected(tenant.clone(), Box::new(delivery), reason.to_owned());
     let reply = context.commands.propose(&Command::DeadLetters(change), limits::COMMIT_DEADLINE).await;

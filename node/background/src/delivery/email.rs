@@ -72,7 +72,8 @@ impl SmtpSender {
     }
 }
 
-/// Connects the node's sender. Jobs do this before their claim, so that an outage cannot cause an unknown outcome.
+/// Connects the node's sender. Jobs do this before they claim a send, so that an outage cannot cause an unknown
+/// outcome.
 ///
 /// # Errors
 /// A provider fault, including when the node has no sender.

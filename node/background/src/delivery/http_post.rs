@@ -93,7 +93,7 @@ impl WebhookClient {
         match response.status().as_u16() {
             // Many receivers report a wrong signature this way.
             400 => failure.is_generic = true,
-            // A web application firewall rejects single payloads, which must not block the rest.
+            // A web application firewall may reject individual payloads, which must not block the other messages.
             403 if failure.retry_after.is_none() => failure.scope = Scope::Unclassified,
             _ => {}
         }

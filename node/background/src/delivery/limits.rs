@@ -12,9 +12,10 @@ pub const SMTP_REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 pub const SMTP_NOOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for transferring an e-mail and receiving the final reply.
 pub const SMTP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long probes of a failing account share a connection. Gmail blocks accounts that log in too often.
+/// How long probes of a failing account reuse one connection, since Gmail blocks accounts that log in too often.
 pub const SMTP_PROBE_SESSION: Duration = Duration::from_secs(120);
-/// How long the connection for notifications stays idle. Exchange Online allows a mailbox three connections.
+/// Idle timeout of the connection for notifications. It is short, since Exchange Online allows only three connections
+/// per mailbox.
 pub const NOTIFICATION_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Total size of the replies before STARTTLS. A server that sends more is disconnected.
 pub const SMTP_PLAINTEXT_BYTES: u64 = 64 << 10;

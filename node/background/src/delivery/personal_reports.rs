@@ -1,7 +1,8 @@
-//! Stored reports with personal data in arbitrary columns. An erasure cannot redact them, so it deletes those that show
-//! its subject.
+//! Tracks stored reports that have personal data in arbitrary columns. An erasure cannot redact them, so it deletes
+//! those that contain the erased person's data.
 //!
-//! Each has a hidden marker file with its [`Provenance`], and the last erasure that it is known to reflect.
+//! Each report has a hidden marker file, which holds its [`Provenance`] and the last erasure that it is known to
+//! reflect.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -22,7 +23,8 @@ pub fn last_erasure(state: &State) -> u64 {
     state.erasures.values().map(|row| row.index).max().unwrap_or(0)
 }
 
-/// Marks a report before it is stored. An existing marker is merged, since its file may still be there.
+/// Writes a report's marker before the report is stored. An existing marker is merged in, since the earlier report file
+/// may still be there.
 pub fn mark(dir: &Path, name: &str, mut erasure: u64, mut provenance: Provenance) -> io::Result<()> {
     if provenance.is_anonymous() {
         return Ok(());
@@ -41,8 +43,8 @@ pub fn unmark(dir: &Path, name: &str) {
     let _ = fs::remove_file(marker(dir, name.trim_end_matches(NOTICE_SUFFIX)));
 }
 
-/// Replaces each report that erasures have made stale with a notice, and returns their number. `current_fingerprints`
-/// is called at most once.
+/// Replaces each report that erasures have made stale with a notice, and returns how many were replaced.
+/// `current_fingerprints` is called at most once.
 pub fn delete_stale(
     paths: &[PathBuf],
     erasure: u64,

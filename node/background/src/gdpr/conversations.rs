@@ -30,7 +30,8 @@ pub(crate) fn withheld_files(rows: &dyn RowsRead, row: &ConversationRow) -> BTre
     ids
 }
 
-/// A message in another party's conversation. The content is disclosed only to its author, without quoted text.
+/// Describes a message that the person sent or received in another party's conversation. The content is disclosed only
+/// to its author, without quoted text.
 pub(crate) fn describe_participation(participation: &Participation) -> Value {
     let (at, content) = (participation.message.at.rfc3339(), &participation.message.content);
     if !participation.is_author {

@@ -125,7 +125,8 @@ async fn wipe(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static s
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))
 }
 
-/// Lets the wipe proceed without PostgreSQL, which then needs a backfill. The host report carries the flag.
+/// Creates a flag file that withholds the erasure confirmation, so that the wipe can proceed without PostgreSQL, which
+/// then needs a backfill. The flag is published in the node's host report.
 async fn hold_confirmation(context: &NodeContext) -> io::Result<()> {
     let data = context.cluster.data_dir();
     File::create(data.join(AWAITS_POSTGRES)).await?;

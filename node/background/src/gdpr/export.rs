@@ -175,7 +175,7 @@ fn to_json(row: &impl Serialize) -> Value {
     serde_json::to_value(row).unwrap_or_default()
 }
 
-/// Voicemail for an extension is private.
+/// Whether the requester may export a mailbox's audio. An extension's voicemail is private, unlike a queue's.
 fn may_export_audio(subject: &Subject, mailbox: &MailboxName) -> bool {
     let spec = subject.site.mailboxes.all.get(mailbox);
     subject.can_access_all_voicemail || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
@@ -361,7 +361,8 @@ impl<'a> Exporter<'a> {
         Ok(())
     }
 
-    /// Only the free text, which may be about the person. Ratings are the agent's personal data.
+    /// The quality reviews of the person's contacts. Only the free text is exported, since it may be about the person;
+    /// ratings are the agent's personal data.
     fn reviews(&self) -> impl Iterator<Item = Value> {
         let cdrs = self.rows_in::<CdrRow>(Table::Cdr);
         let conversations = self.conversations.iter().map(|row| Contact::Conversation(row.id));
@@ -493,7 +494,8 @@ impl<'a> Exporter<'a> {
         })
     }
 
-    /// For a table without a view: only the strings that an erasure would remove, which excludes other people's data.
+    /// Describes a row of a table that has no API view. It lists only the strings that an erasure would remove, which
+    /// excludes other people's data.
     fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
         let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
         let erased = match self.subject.scanner().action_for(&*self.rows, table, key, stored) {
@@ -531,7 +533,7 @@ impl<'a> Exporter<'a> {
         let timeline = keys::timeline(&self.subject.tenant, customer);
         let (rows, scanner) = (&*self.rows, self.subject.scanner());
         for (key, row) in scan_all(rows, Table::Interaction, timeline.clone(), None) {
-            // The timeline also has third parties' conversations about the customer.
+            // Skip third parties' conversations about the customer, which the timeline also contains.
             if let Some(contact) = decode_row::<Interaction>(&row)
                 && read::conversation(rows, contact.id).is_none_or(|row| scanner.owns(rows, &CONVERSATION, &row))
             {

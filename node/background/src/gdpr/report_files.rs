@@ -54,7 +54,9 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
     Ok(changed)
 }
 
-/// The purge waits for a reporting database that is catching up. If the database has failed, no report can be verified.
+/// Reads the fingerprints of the data that is still stored. If the reporting database is catching up, this fails so
+/// that the purge is retried. If the database has failed, no report can be verified, so the result is empty and all are
+/// deleted.
 fn current_fingerprints(context: &NodeContext, provenance: &Provenance) -> io::Result<BTreeSet<u64>> {
     match context.analytics.read_complete().and_then(|db| at_low_priority(move || provenance.current_fingerprints(&db)))
     {

@@ -50,7 +50,8 @@ pub fn conversations_of(rows: &dyn RowsRead, scanner: &SubjectScanner<'_>) -> Ve
     found
 }
 
-/// The shared addresses that the e-mail index cannot reveal. A site with only web chat has no such index.
+/// The customer's shared e-mail addresses that cannot be found through the e-mail index. A site with only web chat has
+/// no such index.
 pub fn unindexed_shared_emails(rows: &dyn RowsRead, site: &Site, customer: &Customer) -> SharedAddresses {
     let (tenant, id) = (&customer.tenant, &customer.profile.id);
     let sharing = |address: String| {

@@ -23,7 +23,8 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Reports a partial result that later attempts reuse. It restarts the timeout, and counts as a success.
+    /// Reports a partial result that later attempts will reuse. This restarts the attempt's timeout, and counts as a
+    /// success for the circuit breaker.
     pub fn progress(&self) {
         self.progressed.notify_one();
     }
@@ -44,7 +45,7 @@ impl Attempt {
         Ok(())
     }
 
-    /// Commits the job's result with a command that is safe to repeat. It retries through a loss of quorum.
+    /// Commits the job's result with an idempotent command, retrying during a loss of quorum.
     pub async fn complete(&self, command: &Command) -> Reply {
         loop {
             if let Some(reply) = propose(&self.context, command).await {
@@ -98,7 +99,7 @@ impl Attempt {
         Err(if self.is_claimed() { Failure::unknown_outcome(error) } else { Failure::unclassified(error) })
     }
 
-    /// Commits a verdict. It retries through a loss of quorum, since only this node knows the result.
+    /// Commits a verdict. It keeps retrying during a loss of quorum, since only this node knows the result.
     pub(crate) async fn settle(&self, queue: &impl Queue, verdict: &Verdict) {
         let status = |state, error: &str| JobStatus::new(self.job.clone(), state, error);
         let record = match verdict {
@@ -151,7 +152,7 @@ async fn propose(context: &NodeContext, command: &Command) -> Option<Reply> {
     Some(reply)
 }
 
-/// Stored rows lag behind the state in memory.
+/// Waits for the stored rows to catch up with the in-memory state.
 pub(crate) async fn wait_stored(context: &NodeContext) {
     let index = context.state.read().meta.index;
     context.cluster.wait_applied(index).await;

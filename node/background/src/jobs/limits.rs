@@ -11,7 +11,7 @@ pub const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 900);
 pub const ATTEMPTS: u32 = 320;
 /// Backoff between probes. Its cap bounds the delay after a provider has recovered.
 pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(1, 15);
-/// Distinct consecutive jobs whose unclassified errors count as a provider fault.
+/// This many different jobs failing in a row with unclassified errors count as a provider fault.
 pub const STREAK: usize = 3;
 /// Backoff between probes after [`STREAK`] unknown outcomes, when each probe may lose a job.
 pub const LOSS_PROBE_BACKOFF: Backoff = Backoff::from_secs(15, 900);
@@ -24,22 +24,24 @@ pub const DEFERRAL_STREAK: usize = 50;
 pub const REJECTION_STREAK: usize = 20;
 /// Unclassified errors that dead-letter a job once other jobs have succeeded.
 pub const POISON_FAILURES: u32 = 5;
-/// Maximum retry delay while it is unknown whether the job or the provider is at fault. Its requests may be billed.
+/// Maximum retry delay while it is unknown whether the job or the provider is at fault. Retries slow down to this rate
+/// because each request may be billed.
 pub const UNATTRIBUTED_DELAY_MAX: Duration = Duration::from_secs(120);
-/// Errors not yet attributed to the job or the provider that dead-letter a job while the breaker is closed: about a
-/// day.
+/// While the breaker is closed, a job is dead-lettered after this many errors that cannot be attributed to the job or
+/// the provider. That takes about a day.
 pub const UNATTRIBUTED_FAILURES: u32 = 780;
 /// Unclassified errors after which the next job in the partition is tried, to distinguish a poison job from an outage.
 pub const OVERTAKE_AFTER: u32 = 6;
-/// A shorter pause raises the alarm only if its probe fails too.
+/// A pause of at least this long raises the alarm immediately; a shorter one does so only if the following probe fails
+/// too.
 pub const ALARM_PAUSE: Duration = Duration::from_secs(5);
 /// Jobs in memory per queue, at about 250 bytes each. The rest wait in their source.
 pub const WINDOW: usize = 2_048;
-/// Minimum free slots in the window that justify a fetch.
+/// More jobs are fetched only when the window has at least this many free slots.
 pub const REFILL: usize = 256;
 /// The default timeout; adapters have shorter ones for each step.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(300);
-/// The default debounce, which keeps a busy log from costing a scan per entry.
+/// The default delay between fetches, so that a busy Raft log does not trigger a scan for every entry.
 pub const DEBOUNCE: Duration = Duration::from_millis(500);
 /// Retry delay while there is no lease or quorum.
 pub const CLUSTER_RETRY: Duration = Duration::from_millis(500);

@@ -38,7 +38,8 @@ struct Outage {
     alarm: Option<String>,
 }
 
-/// Errors since the last success that leave no job due, and so must persist while the queue is idle.
+/// Error counts since the last success. These errors leave no job due for a retry, so the counts must persist while the
+/// queue is idle.
 #[derive(Default)]
 struct Streaks {
     /// Jobs with an unknown outcome.
@@ -48,7 +49,7 @@ struct Streaks {
     rejections: usize,
 }
 
-/// A job with errors that may be the provider's.
+/// A job whose errors may have been caused by the provider rather than by the job itself.
 #[derive(Clone, Copy, Default)]
 struct Suspect {
     since: Duration,
@@ -79,7 +80,8 @@ impl Policy {
         (self.outage, self.streaks) = (Outage::default(), Streaks::default());
     }
 
-    /// Closes the breaker without a delivery. If unknown outcomes hold it open, returns the remaining time.
+    /// Closes the breaker without a successful delivery. If recent unknown outcomes keep it open, returns the time
+    /// until they expire.
     pub fn try_close(&mut self, now: Duration) -> Option<Duration> {
         let left = (self.streaks.last_loss + limits::LOSS_MEMORY).saturating_sub(now);
         if left.is_zero() {
@@ -92,7 +94,8 @@ impl Policy {
         None
     }
 
-    /// The provider has accepted a job or a part of it. Requests from before a pause do not end it.
+    /// Records that the provider has accepted a job or a part of it. A request that started before the breaker opened
+    /// does not close it.
     pub fn on_success(&mut self, item: &str, started: Duration) {
         self.suspects.remove(item);
         self.last_success = self.last_success.max(Some(started));
@@ -144,11 +147,13 @@ impl Policy {
         verdict
     }
 
-    /// The job's error, if only trying another job in its partition can attribute it to the job or the provider.
+    /// Returns the job's error if it is time to try the next job in its partition, which is the only way to tell
+    /// whether the job or the provider is at fault.
     pub fn unattributed_error(&self, report: &Report) -> Option<String> {
         let (failure, suspect) = (report.result.as_ref().err()?, self.suspects.get(&report.job.item)?);
         let is_unclassified = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
-        // During an outage trials are rare, because a recovery just before one would fail a good job.
+        // Run such trials rarely during an outage: if the provider recovered just before one, a good job would be
+        // dead-lettered.
         let is_due = suspect.unattributed >= limits::OVERTAKE_AFTER
             && (self.outage.open.is_none() || suspect.unattributed.is_multiple_of(limits::OVERTAKE_AFTER));
         (is_unclassified && is_due && self.last_success < Some(suspect.since)).then(|| failure.message.clone())
@@ -216,7 +221,7 @@ impl Policy {
     }
 }
 
-/// `Retry-After: 0` would make a busy loop.
+/// The retry delay that the provider requested. `Retry-After: 0` is ignored, since it would cause a busy loop.
 fn requested_delay(failure: &Failure) -> Option<Duration> {
     failure.retry_after.filter(|delay| !delay.is_zero())
 }

@@ -18,8 +18,8 @@ pub trait Queue: Send + Sync + 'static {
     /// Makes one attempt, from the current rows. A retried dead letter is no longer pending in its source.
     fn run(&self, job: &Job, attempt: &Attempt) -> impl Future<Output = Result<Outcome, Failure>> + Send;
 
-    /// Records a verdict in the source, and is repeated until it returns true. Only the outbox gets
-    /// [`Verdict::Retry`]; any other verdict takes the job out of its source.
+    /// Records a verdict in the job's source; the runner calls it until it returns true. Only the outbox receives
+    /// [`Verdict::Retry`]. Any other verdict removes the job from its source.
     fn settle(&self, job: &Job, verdict: &Verdict) -> impl Future<Output = bool> + Send;
 }
 
@@ -56,7 +56,8 @@ impl Spec {
         }
     }
 
-    /// The outbox has its own claims, attempts and dead letters, so the runner holds a message for one attempt only.
+    /// True for a channel account's outbox. It has its own claims, attempts and dead letters, so the runner holds a
+    /// message for one attempt only.
     pub(crate) fn is_outbox(&self) -> bool {
         self.id.kind == JobKind::Message
     }
@@ -86,7 +87,7 @@ impl Fetch<'_> {
 pub struct Batch {
     /// The due jobs.
     pub jobs: Vec<Job>,
-    /// When more will be due without a new log entry.
+    /// The delay until more jobs become due, even if no new log entry arrives.
     pub next_fetch_in: Option<Duration>,
 }
 
@@ -95,7 +96,7 @@ pub struct Batch {
 pub enum Outcome {
     /// The provider accepted the job.
     Delivered,
-    /// The provider accepted a probe, but only its receipt will show a recovery. The breaker stays open.
+    /// The provider accepted a probe, but only its delivery receipt can prove a recovery, so the breaker stays open.
     Unconfirmed,
     /// Nothing is left to do, and the provider was not contacted.
     Obsolete,
@@ -110,7 +111,7 @@ pub enum Verdict {
     Done,
     /// It stays queued.
     Retry {
-        /// Its own delay; an open breaker may hold it longer.
+        /// The job's own retry delay; an open breaker may hold it back for longer.
         after: Duration,
         /// Empty if it was postponed.
         error: String,

@@ -61,7 +61,8 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
 
 enum Step {
     Attempted(Attempt, Report),
-    /// With the time of the next attempt, and an error that justifies overtaking the job.
+    /// The verdict is committed. Holds the job, the time of its next attempt, and the error if the next job in its
+    /// partition should be tried first.
     Settled(Job, Option<Duration>, Option<String>),
 }
 
@@ -159,7 +160,7 @@ impl<Q: Queue> Runner<Q> {
         .min()
     }
 
-    /// Returns the delay until the next fetch that the source requests.
+    /// Fetches more jobs into the window, and returns the delay that the source requests before the next fetch.
     async fn refill(&mut self, now: Duration, queued_index: u64) -> Option<Duration> {
         let (slots, is_outbox) = (self.window.free_slots(now, self.policy.probe_at()), self.spec.is_outbox());
         if self.spare_capacity() < limits::REFILL || slots == 0 && (is_outbox || self.has_fetch_failed) {
@@ -234,7 +235,7 @@ impl<Q: Queue> Runner<Q> {
             }
             Step::Settled(job, due, unattributed_error) => {
                 let item = job.item.clone();
-                // An operator may have retried it while it was still held.
+                // An operator may have retried the job while it was still in the window, so reload the job rows.
                 if due.is_none()
                     && job.attempts > 0
                     && let Some(row) = self.spec.id.row(&*self.context.cluster.rows(), &item)

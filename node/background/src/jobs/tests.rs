@@ -94,7 +94,8 @@ fn outage_spends_no_attempts() {
             let run = simulate(seed, concurrency, |_, second| {
                 (1..600).contains(&second).then(|| Failure::new(scope, "down"))
             });
-            // A recovery between an error and the trial of the next job looks like a poison item.
+            // If the provider recovers between a job's error and the trial of the next job, the first is mistaken for a
+            // poison job.
             let false_positives = if scope == Scope::Unclassified { limits::STREAK } else { 0 };
             assert!(run.failed.len() <= false_positives, "seed {seed}, {scope:?}");
             assert!(run.spent == 0 && run.had_alarm, "seed {seed}, {scope:?}");

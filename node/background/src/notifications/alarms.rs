@@ -1,7 +1,7 @@
 //! Alarm notifications by e-mail.
 //!
-//! The leader sends them; without quorum, every surviving node does. Nothing is committed, so that they
-//! work when the log does not. A new leader therefore reports the active alarms again.
+//! The leader sends them; without quorum, every surviving node does. Nothing is committed to the Raft log, so
+//! notifications still work when the log is unavailable. As a result, a new leader reports the active alarms again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::notifications::limits;
 
 /// The alarm key for a failure to send notifications.
 const FAILURE_KEY: &str = "alarm mail";
-/// Alarm e-mail is not a job, because it must work without quorum.
+/// Retry backoff. Alarm e-mail does not use the job queue, because it must work without quorum.
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
 /// Alarms by code, severity and start time. The text is not part of the key, because it contains changing values.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Exceeds the SMTP client's own timeouts, which classify a stall better.
+/// The timeout of an e-mail job. It is longer than the SMTP client's own timeouts, which classify a stall more
+/// precisely.
 pub const EMAIL_JOB_TIMEOUT: Duration = Duration::from_secs(900);
 
 pub const RESTORE_HOLD_RECHECK: Duration = Duration::from_secs(5);

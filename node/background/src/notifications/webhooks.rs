@@ -77,7 +77,7 @@ struct WebhookQueue {
 struct Feed {
     filter: EventScopeFilter,
     read_to: Position,
-    /// Each unsettled event, with the position before it.
+    /// Maps each unsettled event's position to that of the preceding event, which is as far as the cursor may advance.
     unsettled: BTreeMap<Position, Position>,
     /// The last event of a subscribed type.
     last_subscribed: Position,
@@ -192,7 +192,8 @@ impl WebhookQueue {
             let Some(event) = decode_row::<EventRow>(value) else {
                 continue;
             };
-            // The filter follows every event, subscribed or not.
+            // The filter is stateful, so it must see every event, including those that the webhook does not subscribe
+            // to.
             let is_visible = self.is_visible(&mut feed.filter, position, &event);
             if self.hook.spec.subscribes_to(&event.kind) {
                 feed.last_subscribed = position;
@@ -252,7 +253,7 @@ impl WebhookQueue {
         }
     }
 
-    /// The dead letters of feature level 2 that an operator has queued.
+    /// Jobs for the dead letters, stored in the feature level 2 format, that an operator has queued for redelivery.
     fn requeued_dead_letters(&self) -> Vec<Job> {
         let state = self.context.state.read();
         let queued = state.dead_letters.values().filter(|row| row.is_resending && state.can_resend(row));
@@ -277,7 +278,7 @@ impl WebhookQueue {
         })
     }
 
-    /// A job's event, from the log or a copy.
+    /// Loads a job's event from the event log, or else from the copy in its job row or dead letter.
     fn event(&self, job: &Job) -> Option<(Position, EventRow)> {
         let (rows, (index, part)) = (self.context.cluster.rows(), job.event_position()?);
         let event = rows
@@ -290,7 +291,7 @@ impl WebhookQueue {
 
     fn message(&self, (index, part): Position, event: EventRow) -> Option<WebhookMessage> {
         let record = ended_call(&event).and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
-        // A restored cluster reuses positions.
+        // A restored cluster reuses log positions, so the id also includes the event's time.
         let id = format!("{index}-{part}-{}", event.at.0);
         let mut event = view::operations::event(&event_key(index, part), event)?;
         if let Some((key, row)) = record {

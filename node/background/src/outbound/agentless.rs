@@ -1,5 +1,5 @@
-//! Drives agentless campaigns. The leader only requests a round; `apply` picks the tasks and enforces every limit, so a
-//! repeated request or a second leader is harmless.
+//! Drives agentless campaigns. The leader only proposes a dialling round; the state machine picks the tasks and
+//! enforces every limit, so a duplicate proposal or a second leader is harmless.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::{propose, sites};
 
-/// The round interval; shorter than the catch-up burst that a round allows.
+/// The interval between dialling rounds. It is shorter than the period that one round may catch up on.
 const ROUND_MS: u64 = 500;
 /// Backoff after a round was refused by a limit.
 const BACKOFF: Duration = Duration::from_secs(3);

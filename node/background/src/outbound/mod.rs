@@ -1,6 +1,7 @@
 //! Rule-based call lists: the leader adds the customers that match a campaign's rule. Agent actors do the dialling.
 //!
-//! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader resumes from it.
+//! Each batch of customers is proposed as a command, which the state machine validates again. The scan cursor is
+//! committed with it, so a new leader resumes the scan.
 
 mod agentless;
 pub mod limits;
@@ -62,7 +63,8 @@ async fn scan_next_batch(context: &NodeContext, site: &Arc<Site>) {
     let now = context.now();
     let due = {
         let state = context.state.read();
-        // Rules compare dates, so a wrong one would list the wrong customers.
+        // Rules compare dates, so skip scans while the clock is unconfirmed: a wrong date would select the wrong
+        // customers.
         let campaigns = site.records.campaigns.iter().filter(|_| !state.meta.clock.is_unconfirmed());
         let due = campaigns.filter_map(|(name, spec)| {
             let key = (site.tenant.clone(), name.clone());
@@ -95,7 +97,7 @@ async fn scan_next_batch(context: &NodeContext, site: &Arc<Site>) {
         return;
     };
     let batch = task_batch(name, scan, candidates, now);
-    // Without quorum, the same customers are scanned again.
+    // If the proposal fails, for example without quorum, the same customers are scanned again.
     propose(context, &site.tenant, TaskChange::List(batch)).await;
 }
 

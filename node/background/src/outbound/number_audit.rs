@@ -1,8 +1,8 @@
-//! Finds stored phone numbers that cannot exist, raises an alarm for them, and adds the real
-//! numbers behind such do-not-call (DNC) entries.
+//! Audits stored phone numbers, and raises an alarm for those that cannot exist in the numbering plan. For such a
+//! do-not-call (DNC) entry, it also blocks the corrected forms of the number.
 //!
-//! Every node checks the DNC list when it starts, before its dialers run, so a rolling upgrade
-//! does not wait for a new leader. Later audits and the alarms are the leader's job.
+//! Every node checks the DNC list when it starts, before its dialers run, so that during a rolling upgrade the check
+//! need not wait for an upgraded leader. The leader runs later audits and raises the alarms.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,7 +67,8 @@ struct Page {
     cursor: Option<Vec<u8>>,
 }
 
-/// Checks the DNC list, releases this node's dialers, and then audits while this node leads.
+/// Checks the DNC list, allows this node's dialers to start, and then runs periodic audits while this node is the
+/// leader.
 pub async fn run(context: Arc<NodeContext>) {
     // Until this incarnation is registered in the state, the local rows may be stale.
     let (node, incarnation) = (NodeId(context.cluster.node()), context.cluster.incarnation());
@@ -86,7 +87,7 @@ pub async fn run(context: Arc<NodeContext>) {
         let pause = audit_if_leader(&context).await;
         let leader_changed = async {
             while context.cluster.leader() == leader {
-                // A lagged receiver may have missed the change, so it also leads to a check.
+                // Ignore lag errors: the missed events may include a leader change, so recheck in any case.
                 let _ = events.recv().await;
             }
         };

@@ -26,7 +26,7 @@ struct IdleCampaign {
     name: CampaignName,
     /// Calls started today.
     calls: u32,
-    /// `None` if an agent could call.
+    /// Why no agent can make the calls; `None` if one could.
     reason: Option<StallReason>,
     /// Its calling-hours schedules that are currently open.
     open_hours: Vec<HoursName>,

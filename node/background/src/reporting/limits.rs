@@ -4,7 +4,7 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Attempts to generate a report before it becomes a dead letter, since each reads its whole period.
+/// Maximum attempts to generate a report before it becomes a dead letter. Each attempt reads the whole period.
 pub const RENDER_ATTEMPTS: u32 = 5;
 
 /// The limit for generating and delivering a report, which may read a month of CDRs.
@@ -37,10 +37,10 @@ pub const STATEMENT_CALLS_MAX: usize = 1_000_000;
 /// HTML reports built concurrently; further requests wait. Each reads all CDRs of its period.
 pub const CONCURRENT_OVERVIEWS: usize = 2;
 
-/// An HTML report's wait for the reporting database, after which it reads CDRs.
+/// How long an HTML report waits for the reporting database to catch up before it falls back to reading CDRs.
 pub const OVERVIEW_CATCH_UP: Duration = Duration::from_secs(1);
 
-/// Days in an HTML report; more would not be legible in a chart.
+/// Maximum days in an HTML report; more would not be legible in a chart.
 pub const OVERVIEW_DAYS_MAX: u64 = 366;
 
 /// Maximum days in an HTML report with hourly or 15-minute intervals.
@@ -49,7 +49,8 @@ pub const OVERVIEW_INTRADAY_DAYS_MAX: u64 = 31;
 /// Maximum CDRs that an HTML report aggregates. Beyond that, it omits the sections that need them, with a warning.
 pub const OVERVIEW_CDRS_MAX: usize = 2_000_000;
 
-/// Rows of a saved report in a chart or on the report page: more than a year of days. A note indicates truncation.
+/// Maximum rows of a saved report shown in a chart or on the report page, enough for over a year of daily rows. A note
+/// indicates truncation.
 pub const SAVED_ROWS_SHOWN: usize = 400;
 
 /// After this time, the report page skips the remaining saved reports, with a note.

@@ -21,10 +21,10 @@ use crate::reporting::limits;
 
 const COLOURS: [Colour; SERIES_MAX] = [Colour::Blue, Colour::Orange, Colour::Green, Colour::Grey, Colour::Black];
 
-/// A longer table below a chart is collapsed.
+/// A table below a chart is collapsed if it has more rows than this.
 const EXPANDED_ROWS_MAX: usize = 25;
 
-/// Further decimals are usually floating-point noise.
+/// Maximum decimal places shown; further digits are usually floating-point noise.
 const DECIMALS_MAX: usize = 6;
 
 /// A saved report of the site.
@@ -34,7 +34,7 @@ pub struct SavedReport<'s> {
     pub spec: &'s SavedReportSpec,
 }
 
-/// The saved reports, without those of clients other than `client`.
+/// Lists the saved reports. If `client` is set, other clients' reports are excluded.
 pub fn list<'s>(site: &'s Site, client: Option<&str>) -> Vec<SavedReport<'s>> {
     let all = site.saved_reports.iter();
     all.filter(|(_, spec)| spec.client.as_ref().zip(client).is_none_or(|(owner, client)| owner.as_str() == client))
@@ -61,7 +61,7 @@ pub async fn sections(
             let job = report.job(context, viewer.clone(), period);
             context.run_sql(job, QueryKind::Saved, false).await.map_err(|ApiError(error)| {
                 let reason = format!("{} ({})", error.what, error.code);
-                // The other reports would only wait for the same error.
+                // An error that is not specific to this query would recur, so skip the remaining reports.
                 if ![code::QUERY_INVALID, code::QUERY_LIMIT].contains(&&*error.code) {
                     outage = Some(reason.clone());
                 }

@@ -61,7 +61,7 @@ impl Endpoint {
             message = message.replace(token, "***");
         }
         let mut failure = Failure::from_http(&response, &message);
-        // A wrong model or language is a 400 for every job, and must not fail any.
+        // A misconfigured model or language yields a 400 for every job, so it must not fail jobs permanently.
         if failure.scope == Scope::Permanent && status != 413 {
             failure.scope = Scope::Unclassified;
         }
@@ -87,7 +87,7 @@ impl Endpoint {
     }
 }
 
-/// One line of text, without lines such as `[BLANK_AUDIO]` or `(music)`.
+/// Joins the text into one line, dropping annotation lines such as `[BLANK_AUDIO]` or `(music)`.
 pub fn without_annotations(text: &str) -> String {
     let is_annotation = |line: &str| line.starts_with(['[', '(']) && line.find([']', ')']) == Some(line.len() - 1);
     let lines = text.lines().filter(|line| !is_annotation(line.trim()));

@@ -11,9 +11,9 @@ const PAUSE: usize = 60;
 const MARGIN: usize = 15;
 /// A run with fewer voiced frames is discarded as a click.
 const VOICED_MIN: usize = 6;
-/// Frames in an utterance, so that it fits Whisper's 30 s window.
+/// Maximum frames in an utterance, so that it fits Whisper's 30 s window.
 const LENGTH_MAX: usize = 1_400;
-/// Bounds of the threshold: above the noise of a clean line, and below ordinary speech.
+/// Minimum and maximum amplitude threshold for speech: above the noise of a clean line, and below ordinary speech.
 const THRESHOLD: (u32, u32) = (100, 600);
 
 /// The frames of each utterance, given the mean amplitude of each frame.

@@ -22,7 +22,7 @@ pub fn write_with(path: &Path, write_content: impl FnOnce(&mut File) -> io::Resu
         file.sync_all()?;
         fs::rename(&temp_path, path)
     });
-    // The first error is the one to report.
+    // Ignore a failed cleanup, so that the write error is the one reported.
     written.inspect_err(|_| drop(fs::remove_file(&temp_path)))?;
     File::open(directory)?.sync_all()
 }

@@ -16,8 +16,8 @@ const FILE: &str = "backups.json";
 /// Read limit for the file, which takes a few hundred bytes per backup.
 const BYTES_MAX: u64 = 256 << 10;
 
-/// Records the result of a backup attempt: the retained backups, including the new one, or the error. The directory of
-/// a node that has never run is left untouched.
+/// Records the result of a backup attempt: the retained backups, including the new one, or the error. Nothing is
+/// written to the data directory of a node that has never run.
 pub fn record_attempt(data: &Path, result: Result<Vec<RetainedBackup>, &OperatorError>) {
     if !data.join("identity/incarnations").exists() {
         return;
@@ -46,7 +46,7 @@ pub fn record_key_saved(data: &Path) {
 }
 
 fn save(data: &Path, status: BackupStatus) {
-    // Truncated, since a longer file could not be read back.
+    // Truncate the status, because a file above the read limit could not be read back.
     if let Err(reason) = write(data, &status.truncated()) {
         eprintln!("cannot record the backup status: {reason}");
     }

@@ -27,11 +27,11 @@ pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, OperatorError> 
     Ok(identity)
 }
 
-/// Joins the cluster of `token` with the given node id, or with one that the cluster assigns. The token must be valid
-/// for that id, or for any.
+/// Joins the cluster that issued `token`, with the given node id or with one that the cluster assigns. The token must
+/// be valid either for that id or for any id.
 ///
 /// # Errors
-/// Each cause has its own code. A failed join leaves nothing behind.
+/// Each cause of failure has its own error code. A failed join leaves nothing behind.
 pub fn join(config: &NodeConfig, token: &str, node_id: Option<u64>) -> Result<JoinedNode, OperatorError> {
     prepare(config)?;
     let joined = identity::join_as(&config.data, token.trim(), node_id, cluster_address(config));
@@ -60,7 +60,8 @@ pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), OperatorError> {
         let location = config.file.display().to_string();
         return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(location));
     }
-    // The admin token may have been rotated. The node learns that once it runs, and then writes the current one.
+    // Do not overwrite an existing file, since the admin token may have been rotated. Once the node is running, it
+    // learns the current token and writes it.
     if !token_file(&config.data).is_file() {
         write_initial_token(&config.data, &identity)?;
     }

@@ -159,7 +159,8 @@ impl Certificate {
             is_private: false,
             next: "check the files set under [tls] in the node file",
         };
-        // The first check finds that the fallback's inputs differ, and reports why the files failed to load.
+        // If the files fail to load, start with the cluster CA. The first periodic check retries the files and reports
+        // the error.
         let active = obtain(&file_source, wall()).or_else(|_| obtain(&ca_source, wall()))?;
         Ok(Arc::new(Self {
             source: file_source,
@@ -227,8 +228,9 @@ impl Certificate {
         Ok(())
     }
 
-    /// Called for each connection, because a phone that connects by a newly added name would reject a certificate
-    /// without it. Files are left to the periodic check, since reading them could block.
+    /// Reissues the certificate if its names have changed. This runs for each connection, because a phone that connects
+    /// by a newly added name would reject a certificate without it. Operator-supplied files are left to the periodic
+    /// check, since reading them could block.
     fn refresh_names(&self) {
         if self.source.is_private {
             // On failure the active certificate stays in use, and the next check reports the error.

@@ -13,8 +13,8 @@ use crate::alarms::NodeAlarms;
 use crate::operator_error::code;
 use crate::{clock_offset, limits};
 
-/// Consecutive checks that must find skew before the alarm is raised. By then cluster time has converged on the
-/// majority.
+/// How many consecutive checks must find clock skew before the alarm is raised. The delay lets cluster time converge on
+/// the majority's clocks.
 const SKEW_CHECKS: u32 = 4;
 
 type Reader = Box<dyn Fn() -> Option<u64> + Send + Sync>;
@@ -26,7 +26,7 @@ pub fn follow(cluster: &Cluster) {
     CLUSTER_TIME.get_or_init(|| cluster.synced_clock());
 }
 
-/// Cluster time; the system clock in offline tools, and until a node has had a leader.
+/// The current cluster time. Falls back to the system clock in offline tools, and until the node has seen a leader.
 pub fn wall() -> TimeMs {
     CLUSTER_TIME.get().and_then(|read| read()).map_or_else(system, TimeMs)
 }

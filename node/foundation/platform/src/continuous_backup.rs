@@ -1,4 +1,4 @@
-//! Continuous backup settings, and the progress that this node has confirmed in the archive.
+//! Continuous backup settings, and how far this node has confirmed that the archive is up to date.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! Errors of external systems, classified by scope. Adapters classify; the job runner decides.
+//! Errors from external systems, classified by scope. Each protocol adapter classifies its errors, and the job runner
+//! decides from the scope whether to retry.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,7 +10,7 @@ pub use strowger_types::backoff::Backoff;
 
 use crate::http_client::{Response, SendError};
 
-/// A longer `Retry-After` is more likely a mistake than a quota.
+/// The cap on `Retry-After`. A longer delay is more likely a server error than a real quota.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
 /// Length of the response body excerpt in an error message.
 const EXCERPT_CHARS_MAX: usize = 200;
@@ -41,7 +42,7 @@ pub struct Failure {
     pub message: String,
     /// The delay that the provider asks for.
     pub retry_after: Option<Duration>,
-    /// A permanent error that a misconfigured provider returns for every item.
+    /// True for a permanent error that a misconfigured provider would also return for every item.
     pub is_generic: bool,
 }
 

@@ -18,9 +18,9 @@ use crate::operator_error::{OperatorError, code};
 
 /// The minimum limit at which the node can run.
 const LIMIT_MIN: usize = 512;
-/// A lower limit is exhausted by a thousand calls, so it raises an alarm.
+/// Limits below this raise an alarm, because about a thousand calls would exhaust them.
 pub const LIMIT_RECOMMENDED: usize = 16_384;
-/// At this limit, every subsystem reaches its own cap first.
+/// A limit high enough that every subsystem reaches its own cap before descriptors run out.
 const LIMIT_SUFFICIENT: usize = 65_536;
 /// Reserved for the log, pollers, service address sockets, inter-node connections, audio files and IVR lookups.
 const RESERVED: usize = 224;
@@ -30,7 +30,8 @@ const CHAT_MAX: usize = 4_096;
 const CTI_MAX: usize = 512;
 /// Files the store writes and locks, besides those it keeps open for reading.
 const STORE_WRITES: usize = 32;
-/// Low-numbered descriptors, which are closed last: for the IPv4 and IPv6 neighbour discovery sockets.
+/// The number of low descriptor numbers reserved for the IPv4 and IPv6 neighbour discovery sockets; see
+/// [`move_to_low_fd`].
 const LOW_FD_COUNT: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +59,7 @@ impl FdBudget {
         let store_files = (limit / 8).min(512);
         let http = (limit / 20).min(limits::CONNECTIONS_MAX);
         let provisioning = (limit / 40).min(limits::PROVISIONING_CONNECTIONS);
-        // With a low limit, all of it goes to telephony.
+        // Chat and CTI get no descriptors below a limit of 1,000, which leaves more for telephony.
         let chat = (limit.saturating_sub(1_000) / 14).min(CHAT_MAX);
         let cti = (limit.saturating_sub(1_000) / 48).min(CTI_MAX);
         // The API may listen on two addresses.
@@ -110,9 +111,10 @@ fn grow_fd_table(count: usize) {
     let _ = File::open("/").map(|file| fcntl_dupfd_cloexec(file, last));
 }
 
-/// Renumbers a descriptor below the cluster's sockets, if a low number is still reserved. When a process dies, the
-/// kernel closes its descriptors from the highest number down, and closing a packet socket takes more than 10 ms. Peers
-/// detect the crash when their connections close, which must not be delayed.
+/// Moves a descriptor to a reserved low number, below the cluster's sockets, if one is still free.
+///
+/// When a process dies, the kernel closes its descriptors from the highest number down, and closing a packet socket
+/// takes more than 10 ms. Peers detect a crash when their connections close, so packet sockets must be closed last.
 pub fn move_to_low_fd(descriptor: OwnedFd) -> OwnedFd {
     let Some(mut low) = LOW_FDS.lock().pop() else {
         return descriptor;

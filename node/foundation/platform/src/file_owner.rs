@@ -21,7 +21,8 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// The user that the daemon runs as: `user` if given, otherwise the service user for the packaged node file.
+    /// The user that the daemon runs as: `user` if given, otherwise the service user if `config` is the node file
+    /// installed by the package.
     pub fn for_daemon(config: &NodeConfig, user: Option<&str>) -> Result<Option<Self>, OperatorError> {
         match user {
             Some(name) => Self::from_name(name).map(Some),
@@ -88,7 +89,7 @@ impl Owner {
         Self { uid, gid }.chown_recursive(&to.canonicalize()?)
     }
 
-    /// As root, continues as the owner of `directory`. Call it before starting any thread.
+    /// If running as root, drops privileges to the owner of `directory`. Call it before starting any thread.
     pub fn switch_to_owner(directory: &Path) -> Result<(), OperatorError> {
         use rustix::process::{Gid, Uid, geteuid};
         use std::os::unix::fs::MetadataExt;

@@ -26,7 +26,7 @@ use crate::limits;
 /// The error text of a timeout.
 pub const TIMED_OUT: &str = "timed out";
 
-/// One per concurrent webhook request.
+/// The size of the idle connection pool: one connection per concurrent webhook request.
 const IDLE_CONNECTIONS: usize = 128;
 
 /// A response whose body is still to be read.
@@ -39,7 +39,7 @@ pub enum Destinations {
     Public,
 }
 
-/// The client of one integration.
+/// The HTTP client of one integration.
 #[derive(Clone)]
 pub struct Client {
     agent: Agent,
@@ -184,7 +184,7 @@ impl Middleware for ProxyRouting {
             return next.handle(request);
         };
         if self.destinations == Destinations::Public {
-            // Networks with a proxy often resolve only internal names, so a failure is normal.
+            // Ignore resolution failures: behind a proxy, DNS often resolves only internal names.
             let host = request.uri().host().unwrap_or_default().trim_matches(['[', ']']);
             let addresses = (host, 0).to_socket_addrs().into_iter().flatten();
             refuse_private(addresses.map(|address| address.ip()))?;
@@ -201,7 +201,8 @@ impl Middleware for ProxyRouting {
     }
 }
 
-/// The connection uses the addresses that were checked, which defeats DNS rebinding.
+/// Checks addresses in the resolver, so that the connection uses exactly the addresses that were checked. This defeats
+/// DNS rebinding.
 impl Resolver for Destinations {
     fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let found = DefaultResolver::default().resolve(uri, config, timeout)?;

@@ -172,7 +172,8 @@ pub const HTTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for each read of a response. Exports can take minutes to start.
 pub const HTTP_READ_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Timeout of an OAuth token request. It outlasts a lookup, since aborting could lose a rotated refresh token.
+/// Timeout of an OAuth token request. It is longer than a lookup's timeout, because aborting the request could lose a
+/// rotated refresh token.
 pub const TOKEN_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a request waits for a rotated refresh token to be committed. It covers a leader election.
@@ -187,7 +188,8 @@ pub const TURN_CREDENTIAL_S: u64 = 86_400;
 /// Timeout for a graceful shutdown, after which the daemon exits anyway.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait for the log entry that created a leg referenced by a phone. Nodes lag each other by milliseconds.
+/// How long a node waits to apply the log entry that created a leg, when a phone refers to a leg that it does not know
+/// yet. Nodes lag each other by only milliseconds.
 pub const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Maximum size of a number or user name copied from a SIP message into rows and records. A longer dialled number is
@@ -226,12 +228,13 @@ pub const LOGIN_FAILURES_PER_ACCOUNT: u32 = 5;
 /// one attempt.
 pub const LOGIN_FAILURES_UNDER_ATTACK: u32 = 1;
 
-/// Previous passwords per extension that a failed login is checked against. A phone with a stale password is not
-/// guessing.
+/// How many previous passwords per extension a failed login is checked against, so that a phone with a stale password
+/// is not mistaken for an attacker.
 pub const FORMER_PASSWORDS: usize = 16;
 
-/// Capacity of each failed-login table: by source, by account and by both. When one is full, idle entries are evicted,
-/// or all if none is idle. Forcing that costs an attacker more attempts than it gains.
+/// Capacity of each failed-login table: by source, by account and by both. When one is full, its idle entries are
+/// evicted, or all entries if none is idle. Filling a table to force that costs an attacker more attempts than the
+/// reset gains.
 pub const LOGIN_FAILURE_ENTRIES_MAX: usize = 65_536;
 
 /// A backup is aborted if its reader or sender stalls for this long.

@@ -1,4 +1,4 @@
-//! Parses the mail server URLs and e-mail addresses in node files and sites.
+//! Parses the mail server URLs and e-mail addresses in node files and site files.
 
 use std::net::IpAddr;
 
@@ -47,7 +47,8 @@ impl Endpoint {
         Self::parse(url, "imap", [993, 143, 143])
     }
 
-    /// Parses a URL such as `smtps://mail.example`. Embedded credentials are refused, since others may read the file.
+    /// Parses a URL such as `smtps://mail.example`. A URL with embedded credentials is rejected, since other users may
+    /// be able to read the configuration file.
     pub fn smtp(url: &str) -> Option<Self> {
         Self::parse(url, "smtp", [SUBMISSIONS_PORT, SUBMISSION_PORT, SMTP_PORT])
     }

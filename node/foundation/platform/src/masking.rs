@@ -60,7 +60,8 @@ const ID_FIELDS: [&str; 18] = [
 /// Fields with a customer id, an agent's note or IVR digits.
 const CONTENT_FIELDS: [&str; 3] = ["customer", "note", "keys"];
 
-/// Marks a response without personal data, whose monetary amounts would be mistaken for phone numbers.
+/// Exempts a response from masking. Used for responses without personal data, whose monetary amounts would otherwise be
+/// mistaken for phone numbers.
 #[derive(Clone, Copy, Debug)]
 pub struct MaskExempt;
 
@@ -100,8 +101,8 @@ impl Mask {
         Self::new(level, site)
     }
 
-    /// The mask for the phone on a leg. An agent's phone reveals no more about a customer than the desktop does: on
-    /// queue calls, when calling back the last caller, and on campaign calls.
+    /// The mask for the phone display on a call leg. An agent's phone must reveal no more about a customer than the
+    /// agent desktop does, so the agent role's mask applies to queue calls, last-caller returns and campaign calls.
     pub fn for_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
         let mask = Self::for_role(state, Role::Agent);
         let is_agent_leg = match role {
@@ -167,7 +168,7 @@ impl Mask {
         let (mut is_in_notes, mut is_in_call_data) = (false, false);
         while let Some(begin) = rest.find('"') {
             let (before, quoted) = rest.split_at(begin + 1);
-            // A note has no nested list, so the next bracket ends the notes.
+            // Notes contain no nested arrays, so the next `]` ends the `notes` array.
             is_in_notes = (is_in_notes || field == "notes") && !before.contains(']');
             is_in_call_data = (is_in_call_data || field == "call_data") && !before.contains('}');
             let is_content = CONTENT_FIELDS.contains(&field) || is_in_notes && field == "text";
@@ -192,7 +193,8 @@ impl Mask {
         out
     }
 
-    /// Hides a customer's value if names are hidden, or else its e-mail addresses if numbers are.
+    /// Masks a customer field: entirely if names are hidden, or only its e-mail addresses if just phone numbers are
+    /// hidden.
     fn redact_value(&self, text: &mut String) {
         if self.redacts_names() {
             HIDDEN.clone_into(text);
@@ -240,7 +242,7 @@ impl Mask {
         case
     }
 
-    /// Masks a task's customer name and free text if names are hidden. That text may be the subject of a case.
+    /// Masks a task's customer name and free text if names are hidden. The free text may repeat the subject of a case.
     pub fn redact_task(&self, mut task: api::Task) -> api::Task {
         if self.redacts_names() {
             let texts = [&mut task.reason, &mut task.note].into_iter();
@@ -259,7 +261,7 @@ impl Mask {
         task
     }
 
-    /// Masks the texts of a version of a customer, record or case.
+    /// Masks the field values in a historical version of a customer, record or case.
     pub fn redact_version(&self, mut version: api::HistoricalVersion) -> api::HistoricalVersion {
         let changed = version.changes.iter_mut();
         let changed = changed.flat_map(|change| [&mut change.before, &mut change.after]);
@@ -281,7 +283,8 @@ impl Mask {
         if !self.redacts_names() {
             for (span, masked) in masked_addresses(original) {
                 let restored = with_addresses.replacen(&masked, original.get(span.clone()).unwrap_or_default(), 1);
-                // The surrounding text must not turn the address into something that is no longer masked.
+                // Restore the address only if it is still recognised in its new context; otherwise it would no longer
+                // be masked.
                 if address_spans(&restored).any(|found| restored.get(found) == original.get(span.clone())) {
                     with_addresses = restored;
                 }
@@ -296,7 +299,8 @@ impl Mask {
                 out.push_str(head);
                 restored_spans.push((out.len(), out.len() + number.len()));
                 out.push_str(number);
-                // A directly following letter would stop it from being recognised as a number.
+                // Insert a space, because a letter directly after the number would stop it from being recognised and
+                // masked.
                 if tail.bytes().next().is_some_and(is_word) {
                     out.push(' ');
                 }
@@ -304,7 +308,8 @@ impl Mask {
             }
         }
         out.push_str(rest);
-        // Guard against text crafted around a masked number so that it would be revealed from then on.
+        // An edit could surround a masked number with text that stops it from being recognised, which would reveal it.
+        // In that case, restore nothing.
         let hidden = self.find_numbers(&out);
         let is_hidden = |(from, to): &(usize, usize)| {
             let mut hidden = hidden.iter();

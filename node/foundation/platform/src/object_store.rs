@@ -13,16 +13,17 @@ pub use self::s3::S3;
 use crate::atomic_file;
 use crate::external_error::Failure;
 
-/// The error kind of a deletion that the store refuses for this object, as under Object Lock.
+/// The error kind returned when the store refuses to delete an object, for example because of S3 Object Lock.
 pub const LOCKED: io::ErrorKind = io::ErrorKind::ResourceBusy;
-/// The error kind of a deletion that only added a delete marker, because the versions cannot be listed.
+/// The error kind returned when a deletion only added a delete marker, because the object's versions could not be
+/// listed.
 pub const HIDDEN: io::ErrorKind = io::ErrorKind::Unsupported;
 
 /// The recording archive, as the node file configures it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
     pub backend: Backend,
-    /// Days after the end of a call at which its recording is archived.
+    /// A recording is archived this many days after its call ends.
     pub after_days: u64,
 }
 
@@ -36,7 +37,7 @@ pub enum Backend {
 
 pub fn classify(error: io::Error) -> Failure {
     match error.kind() {
-        // One object may be damaged, or the store may drop every upload.
+        // These errors are ambiguous: a single object may be damaged, or the store may be dropping every upload.
         io::ErrorKind::NotFound | io::ErrorKind::InvalidData => Failure::unclassified(error.to_string()),
         _ => error.downcast::<Failure>().unwrap_or_else(|error| Failure::provider(error.to_string())),
     }
@@ -60,7 +61,7 @@ impl Backend {
         }
     }
 
-    /// Stores an object that has a single writer.
+    /// Stores an object that only one node writes. For concurrent writers, use [`Self::replace`].
     fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
         match self {
             Self::Directory(root) => {

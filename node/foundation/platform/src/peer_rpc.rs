@@ -1,7 +1,7 @@
 //! Node-to-node requests other than Raft: node status, audio files and recordings.
 //!
-//! The first byte routes a request to this module, while one-way messages go to telephony. So both share the connection
-//! without knowing each other's messages.
+//! Requests are routed by their first byte, and one-way messages go to the telephony layer. This lets both share one
+//! connection without depending on each other's message types.
 
 use serde::{Deserialize, Serialize};
 use strowger_actors::host::ActorHost;
@@ -156,7 +156,7 @@ pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crat
     let stats = cluster.stats();
     PeerStatus {
         term: stats.term,
-        // The index of the hash, so that hashes of several nodes can be compared.
+        // Report the log index at which the hash was taken, so that hashes from different nodes can be compared.
         applied: hash.map_or(stats.applied, |(index, _)| index),
         version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),

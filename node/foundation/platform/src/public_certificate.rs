@@ -19,15 +19,15 @@ pub struct PublicCertificate {
     pub key: Arc<CertifiedKey>,
     /// The validity period of the leaf.
     pub validity: Range<TimeMs>,
-    /// For operators.
+    /// The certificate details shown to operators.
     pub summary: InstalledCertificate,
 }
 
 impl PublicCertificate {
-    /// Parses both PEM texts.
+    /// Parses the PEM certificate chain and private key.
     ///
     /// # Errors
-    /// Which of them is unusable, without quoting the key.
+    /// If either is unusable. The message says which, and never quotes the key.
     pub fn parse(upload: &CertificateUpload) -> Result<Self, String> {
         let chain = parse_ca_certificates(&upload.certificate).unwrap_or_default();
         let der = chain.first().ok_or("no PEM certificate found")?.clone();

@@ -1,4 +1,5 @@
-//! This node's resource usage, RTP loss and latencies. Counters are sampled on request, so an unwatched node does no work.
+//! This node's resource usage, RTP loss and latencies. Counters are sampled only on request, so there is no cost unless
+//! the node is being monitored.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -10,7 +11,8 @@ use strowger_cluster::ClusterStats;
 
 use crate::disk::DiskSpace;
 
-/// CPU usage is averaged since the previous sample. A shorter window is too noisy.
+/// The minimum interval between samples. CPU usage is averaged since the previous sample, and a shorter window would be
+/// too noisy.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
 /// RTP reports and commits can be seconds apart, so they are averaged over this time.
 const WINDOW_SPARSE: Duration = Duration::from_secs(60);
@@ -27,7 +29,7 @@ struct Sample {
     host: Option<Ratio>,
     /// Lost and expected packets.
     rtp: Ratio,
-    /// Microseconds and commits.
+    /// Total commit latency in microseconds, and the number of commits.
     commits: Ratio,
 }
 

@@ -1,5 +1,7 @@
-//! Tokio runtimes for the daemon's commands. Commands are plain functions, because a future is compiled in the crate
-//! that runs it: this way the binary only needs linking after this library is built.
+//! Tokio runtimes for the daemon's commands.
+//!
+//! Commands are synchronous functions that start a runtime themselves, because a future is compiled in the crate that
+//! runs it. This keeps that work in the library, so that the binary only needs linking.
 
 use std::thread::available_parallelism;
 
@@ -21,8 +23,8 @@ pub enum Output {
 /// Runs `work` on a new runtime. Tasks that are still blocking when it ends are abandoned, since the process is about
 /// to exit.
 pub fn run(work: impl Future<Output = Result<(), OperatorError>>) -> Result<(), OperatorError> {
-    // The log, the state machine and media have their own threads, so tasks get one worker per two CPUs. With more
-    // workers, most tasks would wake one that finds nothing to do.
+    // The Raft log, the state machine and media have their own threads, so the runtime gets only one worker per two
+    // CPUs. With more, most task wake-ups would also wake an idle worker that finds nothing to do.
     let runtime = build(Builder::new_multi_thread().worker_threads(thread_count(2)))?;
     let result = runtime.block_on(work);
     runtime.shutdown_background();
@@ -71,7 +73,7 @@ impl Drop for SideRuntime {
 ///
 /// It spawns a new thread, because a pooled one could not regain its priority without privileges.
 pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
-    /// Moderate, because the work may briefly hold a lock that calls need.
+    /// The priority is lowered only moderately, because the work may briefly hold a lock that call processing needs.
     const NICE: i32 = 5;
     let runtime = Handle::try_current().ok();
     let result = std::thread::scope(|scope| {
@@ -87,8 +89,8 @@ pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The number of media threads. Each wakes up to a thousand times a second, so even a large host gets no more than its
-/// RTP ports can keep busy.
+/// The number of media threads. Each wakes up to a thousand times a second, so the count is capped: even on a large
+/// host, the RTP port range cannot keep more threads busy.
 pub fn media_threads() -> usize {
     const THREADS_MAX: usize = 16;
     thread_count(2).min(THREADS_MAX)

@@ -36,7 +36,8 @@ use crate::tombstones::TombstoneKey;
 
 const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 24;
-/// The associated data of checkpoints, used instead of a row name because a new call has none yet.
+/// The AEAD associated data for call leg checkpoints. It is a constant instead of a row key, because a new call has no
+/// row yet.
 const CHECKPOINT: &[u8] = b"checkpoint of a leg";
 /// Key derivation contexts, one per purpose.
 const SEAL_CONTEXT: &str = "strowger 2026 seal of secrets";
@@ -108,7 +109,7 @@ impl SealKey {
         Some(Self(XChaCha20Poly1305::new(&key.into())))
     }
 
-    /// Whether it decrypts the secret stored under `key` in [`Table::Secret`].
+    /// Whether this key can decrypt the secret stored under `key` in [`Table::Secret`].
     pub fn opens_secret(&self, key: &[u8], sealed: &[u8]) -> bool {
         self.open_secret(key, sealed).is_some()
     }
@@ -122,7 +123,7 @@ impl SealKey {
         seal_with(&self.0, key, plain)
     }
 
-    /// Whether it decrypts this recording's audio key.
+    /// Whether this key can decrypt the recording's sealed audio key.
     pub fn opens_recording(&self, recording: RecordingId, sealed: &[u8]) -> bool {
         open_with(&self.0, recording.to_string().as_bytes(), sealed).is_some()
     }
@@ -137,8 +138,8 @@ impl AudioKey {
 
     /// Seals audio, binding it to its position in the recording.
     ///
-    /// Each call draws a random nonce, since 24 random bytes never repeat. A counter could repeat after a failover, a
-    /// restart or a clock step.
+    /// Each invocation uses a random 24-byte nonce, which is long enough to rule out collisions. A counter could repeat
+    /// after a failover, a restart or a clock step.
     pub fn seal(&self, position: &[u8], audio: &[u8]) -> Vec<u8> {
         seal_with(&self.0, position, audio)
     }
@@ -157,7 +158,7 @@ pub struct Vault {
     token: String,
     /// The key from which renewed admin tokens are derived.
     renewal_key: [u8; 32],
-    /// Replaces that key after a CA rotation.
+    /// Supplies the key that replaces `renewal_key` after a CA rotation.
     keyring: OnceLock<Keyring>,
     sip: [u8; 32],
     cache: RwLock<CredentialCache>,
@@ -188,12 +189,12 @@ impl Vault {
         }
     }
 
-    /// Follows CA rotations, each of which changes the key of later admin tokens.
+    /// Attaches the cluster's keyring, so that admin tokens issued after a CA rotation are derived from the new key.
     pub fn follow(&self, keyring: &Keyring) {
         self.keyring.get_or_init(|| keyring.clone());
     }
 
-    /// Credentials that match no password. They are compared when an account does not exist.
+    /// Credentials that match no password. Requests for an unknown account are verified against these.
     pub fn dummy_credentials(&self) -> Arc<Credentials> {
         Arc::clone(&self.dummy_credentials)
     }
@@ -330,7 +331,8 @@ impl Vault {
         open_with(&self.seal, &key, &rows.get(Table::Secret, &key)?)
     }
 
-    /// Reads one of a site's secrets for other hosts. `None` unless it was stored for its current recipients.
+    /// Reads a secret that the site uses to authenticate to an external host. `None` unless it was stored for the host
+    /// that is currently configured.
     pub fn host_secret(
         &self,
         rows: &dyn RowsRead,
@@ -420,7 +422,8 @@ impl Vault {
         tenant: &TenantId,
         extension: &Extension,
     ) -> Option<Arc<Credentials>> {
-        // Read the version before the row, so that a concurrent change leaves the entry under the old version.
+        // Read the version before the row. If a secret changes concurrently, the entry is then cached under the old
+        // version and is invalidated.
         let version = rows.secrets_version();
         let key = (tenant.clone(), extension.clone());
         {

@@ -56,7 +56,7 @@ pub fn notify_ready() {
     }
 }
 
-/// Does `work` and reports it as a reload.
+/// Runs `work`, notifying the service manager that a reload is in progress.
 pub fn reload(work: impl FnOnce()) {
     match &*MANAGER {
         Some(manager) => manager.reload(work),

@@ -46,8 +46,8 @@ impl TombstoneKey {
         self.tombstone("email", &address.to_lowercase())
     }
 
-    /// The tombstone of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all. A
-    /// customer still has the address, so logs and reports keep it.
+    /// The tombstone of a number (E.164) or e-mail address for which only the rows without a customer link were erased,
+    /// for one client or for all. A customer still has the address, so it stays in logs and reports.
     pub fn hash_unlinked(&self, address: &str, client: Option<&ClientName>) -> Tombstone {
         let client = client.map_or("", ClientName::as_str);
         self.tombstone("unlinked", &format!("{client}\0{}", address.to_lowercase()))

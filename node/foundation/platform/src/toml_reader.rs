@@ -88,7 +88,7 @@ impl<'t> TomlSource<'t> {
         })
     }
 
-    /// Refuses overrides whose key was never read.
+    /// Returns an error if an environment variable overrides a key that was never read.
     pub fn finish(&self) -> Result<(), OperatorError> {
         let Some(unused) = self.overrides.iter().find(|item| !item.used.get()) else {
             return Ok(());
@@ -161,7 +161,7 @@ impl<'d, 't> Section<'d, 't> {
     fn entry(&mut self, key: &'static str) -> Option<RawValue<'d, 't>> {
         self.known_keys.insert(key);
         let source = self.source;
-        // Variables name the keys of sections, not the sections themselves.
+        // Environment variables can override keys within a section, but not whole sections.
         if !source.overrides.is_empty() && self.name.starts_with('[') {
             let name = format!("{}.{key}", self.name.trim_matches(['[', ']']));
             let overriding = source.overrides.iter().find(|item| item.name == name);
@@ -360,7 +360,7 @@ impl<'d, 't> Section<'d, 't> {
     /// One date or a list of dates, quoted or not, as text. Empty if the key is absent.
     ///
     /// # Errors
-    /// When the list is empty, or the value or an item is something else.
+    /// If the list is empty, or a value is neither a string nor a TOML date.
     pub fn dates(&mut self, key: &'static str) -> Result<Vec<Located<String>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());

@@ -10,7 +10,7 @@ use strowger_model::time::TimeMs;
 
 use crate::limits;
 
-/// The server's entry for the softphone at `extension`.
+/// The ICE server entry, with TURN credentials, for the softphone at `extension`.
 pub fn ice_server(spec: &TurnSpec, secret: String, extension: &str, now: TimeMs) -> IceServer {
     let urls = spec.urls.clone();
     if let Some(username) = spec.user.clone() {

@@ -1,4 +1,4 @@
-//! The keys that all channel accounts share, and the capacity of agents.
+//! The site file keys shared by all channel accounts, and the agents' `capacity` key.
 
 use strowger_model::conversation::Medium;
 use strowger_model::ids::AccountId;
@@ -12,7 +12,7 @@ use super::{bind, display};
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
 
-/// Each account may hold a connection, and has an actor.
+/// Maximum number of channel accounts. Each one has an actor, and may hold a connection open.
 const ACCOUNTS_MAX: usize = 256;
 const YEAR_S: u64 = 31_536_000;
 

@@ -22,9 +22,9 @@ use crate::limits;
 /// Declared names, and references that are checked once the whole site is read.
 #[derive(Debug, Default)]
 pub(super) struct NameRefs {
-    /// Declared by `[[skill]]`. If empty, the agents' skills are declared implicitly.
+    /// Skills declared by `[[skill]]`. If there are none, agents may use any skill name.
     skills: BTreeSet<SkillName>,
-    /// Declared by `[[team]]`. If empty, the agents' teams are declared implicitly.
+    /// Teams declared by `[[team]]`. If there are none, agents may use any team name.
     pub(super) teams: BTreeSet<TeamName>,
     /// Skills referenced by skill expressions.
     rule_skills: Vec<Located<String>>,
@@ -35,13 +35,13 @@ pub(super) struct NameRefs {
     pub(super) links: Vec<Located<String>>,
     /// Owners referenced by case types, each with its source location.
     pub(super) owners: Vec<(CaseOwner, String)>,
-    /// The actions of case types.
+    /// The case type and name of each case action.
     pub(super) case_actions: Vec<(strowger_model::ids::KindName, Located<String>)>,
     /// Campaigns referenced by case types.
     pub(super) campaigns: Vec<Located<String>>,
 }
 
-/// The name of a skill or team.
+/// Key table for a section whose only key is `name`.
 const NAME: &[NameKey] = &[NameKey::manual("name", "\"lang\"", "unique name").since(1).required()];
 
 pub(super) const SKILL: &[NameKey] = NAME;
@@ -253,7 +253,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
     client::QUEUE,
 ];
 
-/// A step of `relax`.
+/// Keys of one `relax` step, which widens the agent pool after a given wait time.
 pub(super) const STEP: &[StepKey] = &[
     StepKey::seconds("after_s", "20", 1..=86_400, "wait time at which the step takes effect", |step| {
         &mut step.after_ms
@@ -422,7 +422,7 @@ impl SiteReader<'_> {
         insert_unique(&mut self.parsed.site.queues, "queue", &name, spec)
     }
 
-    /// Reads `relax`.
+    /// Reads a queue's `relax` steps, which widen the agent pool as the wait grows.
     fn relax_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
         let steps = part.sections("relax")?;
         if steps.len() > core_limits::RELAX_STEPS {

@@ -1,7 +1,7 @@
-//! The audio files of a site.
+//! Loads a site's audio files.
 //!
-//! Decoding can take seconds, and during a rolling upgrade other nodes may lack the decoder. So the
-//! node that reads a site transcodes everything except baseline WAV of moderate size.
+//! The node that parses a site transcodes every file to WAV, except for baseline WAV files of moderate size. This is
+//! done up front because decoding can take seconds, and other nodes may lack the decoder during a rolling upgrade.
 
 use strowger_api::SITE_TTS_PREFIX;
 use strowger_media::{Clip, ClipError, wav};

@@ -1,4 +1,5 @@
-//! Binds a string key to its field and parser, so that a key table states each field once for reading and diffs.
+//! Binds a site file key to a struct field and a parser. A key table then names each field only once, for both parsing
+//! and diffing.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -16,9 +17,9 @@ type ReadFn<'s> =
 
 /// A field together with the parser of its key.
 pub(super) struct Binding<'s> {
-    /// The field's value in diffs and in the reference.
+    /// The field's value, formatted for diffs and for the configuration reference.
     pub(super) display_value: String,
-    /// Leaves the field unchanged if the key is absent or invalid.
+    /// Parses the key into the field, which is left unchanged if the key is absent or invalid.
     pub(super) read: ReadFn<'s>,
 }
 
@@ -39,7 +40,7 @@ impl<T: Display> Slot<T> for Option<T> {
     }
 }
 
-/// A value whose parser needs the sections or attachments that were read so far.
+/// Binds a key whose parser needs the sections or attached files that have been read so far.
 pub(super) fn resolved<'s, T: 's>(
     field: &'s mut impl Slot<T>,
     resolve: impl FnOnce(&mut SiteReader<'_>, Located<String>) -> Result<T, OperatorError> + 's,
@@ -55,7 +56,7 @@ pub(super) fn resolved<'s, T: 's>(
     }
 }
 
-/// A value that depends only on its text.
+/// Binds a key whose parser needs only the key's own text.
 pub(super) fn parsed<'s, T: 's>(
     field: &'s mut impl Slot<T>,
     parse: fn(Located<String>) -> Result<T, OperatorError>,
@@ -63,7 +64,7 @@ pub(super) fn parsed<'s, T: 's>(
     resolved(field, move |_, text| parse(text))
 }
 
-/// A string that is stored as written if it passes `check`.
+/// Binds a string key that is stored as written if it passes `check`.
 pub(super) fn checked(
     field: &mut impl Slot<String>,
     check: fn(&Located<String>) -> Result<(), OperatorError>,
@@ -71,12 +72,12 @@ pub(super) fn checked(
     resolved(field, move |_, text| check(&text).map(|()| text.value))
 }
 
-/// Any string.
+/// Binds a string key that is stored without validation.
 pub(super) fn verbatim(field: &mut impl Slot<String>) -> Binding<'_> {
     resolved(field, |_, text| Ok(text.value))
 }
 
-/// A list of strings, which replaces the field's default.
+/// Binds a key that holds a list of strings. The list replaces the field's default.
 pub(super) fn list<'s, T: Display + 'static, C: FromIterator<T>>(
     field: &'s mut C,
     resolve: fn(&SiteReader<'_>, Located<String>) -> Result<T, OperatorError>,
@@ -96,7 +97,7 @@ where
     }
 }
 
-/// The CA certificates in a PEM file. Diffs show their hash.
+/// Binds a key that names a PEM file of CA certificates. Diffs show only their hash.
 pub(super) fn ca_file(field: &mut Option<String>) -> Binding<'_> {
     Binding {
         display_value: display::optional(field.as_deref().map(display::short_hash)),

@@ -314,7 +314,7 @@ fn nanp_islands() -> impl Iterator<Item = String> {
 /// code counts as international, and domestic premium-rate prefixes are unknown.
 fn default_rules(site: &Site) -> Vec<NumberRule> {
     let home = &site.numbering.country;
-    // A PBX behind a trunk may have extensions that start with the same digits.
+    // Do not bar a short code that is routed to another PBX, whose extensions may start with the same digits.
     let is_routed_to_pbx = |digits: &str| {
         let mut unstripped = site.routes.iter().filter(|route| route.strip == 0 && route.is_plain());
         unstripped.any(|route| {
@@ -347,8 +347,8 @@ fn default_rules(site: &Site) -> Vec<NumberRule> {
     rules
 }
 
-/// The premium-rate rules within any allowed prefix. The other ranges are barred as international, and would only
-/// enlarge the stored site.
+/// The premium-rate rules that fall within an allowed prefix. Other premium ranges are already barred as international,
+/// so storing their rules would only enlarge the site.
 fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     let country = &site.numbering.country;
     let home = (!country.is_empty()).then(|| format!("+{country}"));

@@ -33,7 +33,7 @@ impl CampaignLimit {
         LIMITS.iter().find(|limit| limit.key == key)
     }
 
-    /// The limit if the key is unset.
+    /// The limit that applies when the key is unset; `u64::MAX` means unlimited.
     pub(crate) fn default_value(&self) -> u64 {
         (self.get)(&CampaignSpec::default()).map_or(u64::MAX, u64::from)
     }

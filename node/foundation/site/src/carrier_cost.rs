@@ -46,7 +46,8 @@ impl SiteReader<'_> {
         site.tariff.rentals.insert(TrunkName::from(trunk), unallocated);
         let specs = site.clients.iter_mut().filter(|(name, _)| payers.contains(*name));
         for ((_, spec), remaining) in specs.zip((1..=payers.len() as u64).rev()) {
-            // Whole cents that add up to the rental.
+            // Round each share up to a whole cent. The last client pays the remainder, so the shares add up to the
+            // rental.
             let share = unallocated.div_ceil(remaining).next_multiple_of(CENT).min(unallocated);
             spec.trunk_rental.insert(TrunkName::from(trunk), share);
             unallocated -= share;

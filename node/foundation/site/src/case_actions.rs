@@ -1,4 +1,4 @@
-//! The `actions` of a case type.
+//! Parses the `actions` key of a case type: automatic actions that run on a state change or missed deadline.
 
 mod check;
 #[cfg(test)]
@@ -20,7 +20,7 @@ type ActionKey = SiteKey<CaseAction>;
 
 /// An action has exactly one of these keys.
 const EFFECTS: [&str; 8] = ["assign", "step", "state", "email", "sms", "campaign", "look_up", "webhook"];
-/// Each option key, the effects that accept it, and whether they require it.
+/// Optional action keys, as `(key, effects that accept it, whether those effects require it)`.
 const OPTIONS: [(&str, &[&str], bool); 5] = [
     ("text", &["email", "sms"], true),
     ("subject", &["email"], true),

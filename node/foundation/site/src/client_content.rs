@@ -1,4 +1,5 @@
-//! Outcomes, scripts and FAQs that belong to a client, and the check that nothing else refers to them.
+//! Client ownership of outcomes, agent scripts and FAQs, with checks that one client's content is not used for another
+//! client.
 
 use strowger_model::ids::ClientName;
 use strowger_model::site::{PricedUnit, Site};
@@ -8,12 +9,13 @@ use strowger_platform::toml_reader::Located;
 use super::read::{Part, SiteReader, value_error};
 
 impl SiteReader<'_> {
-    /// The client in a section's `client` key.
+    /// Resolves a section's optional `client` key.
     pub(super) fn owning_client(&self, part: &mut Part<'_, '_>) -> Result<Option<ClientName>, OperatorError> {
         part.text("client")?.map(|text| self.client_named(&text)).transpose()
     }
 
-    /// Assigns scripts to their clients, which are read later than scripts, and rejects use across clients.
+    /// Assigns agent scripts to their clients, and rejects use across clients. This is a separate pass because scripts
+    /// are parsed before clients.
     pub(super) fn resolve_client_content(&mut self) -> Result<(), OperatorError> {
         for (script, owner) in std::mem::take(&mut self.script_owners) {
             let client = self.client_named(&owner)?;
@@ -30,7 +32,8 @@ impl SiteReader<'_> {
     }
 }
 
-/// A client, queue or campaign that uses a script without belonging to its owner.
+/// Finds a client, queue or campaign that uses `script` but does not belong to `owner`, and returns its label for the
+/// error message.
 fn find_cross_client_use(site: &Site, script: &str, owner: &ClientName) -> Option<String> {
     let clients = site.clients.iter().map(|(name, spec)| ("client", name.as_str(), &spec.agent_script, Some(name)));
     let queues =

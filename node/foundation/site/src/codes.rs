@@ -111,7 +111,7 @@ impl SiteReader<'_> {
         // A code may be followed by a number, so no code may be a prefix of another. In-call codes are a separate
         // namespace.
         let configured = codes.all();
-        // The default Follow Me code yields to the site's existing codes.
+        // The default Follow Me code is exempt from this check: the site's other codes take precedence over it.
         let follow_me =
             (codes.follow_me != FeatureCodes::default().follow_me).then_some(("follow_me", codes.follow_me.as_str()));
         let in_call_keys = in_call_codes(&codes).map(|(key, _)| key);
@@ -160,7 +160,8 @@ mod tests {
             let text = format!("{SITE}dnd_on = \"{code}\"\n");
             read("site.toml", &text, &BTreeMap::new())
         };
-        // In German offices *21 forwards calls.
+        // German offices use *21 for call forwarding, so it must be assignable even though it is the default Follow Me
+        // code.
         for code in ["*60", "*21", ""] {
             assert_eq!(parse(code).expect("valid").site.codes.dnd_on, code);
         }

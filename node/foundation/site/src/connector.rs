@@ -1,4 +1,4 @@
-//! `[[connector]]`: messengers that attach through the connector API.
+//! The `[[connector]]` section: messaging services integrated through the connector API.
 
 use strowger_model::conversation::Medium;
 use strowger_platform::egress::signing_key;
@@ -9,7 +9,7 @@ use super::bind;
 use super::read::{Part, SiteReader, value_error};
 use super::webhook::{check_url, rejection_reason};
 
-/// The secret is a bearer token on a public route, so it must resist guessing.
+/// Minimum secret length. The secret is the bearer token for a public HTTP endpoint, so it must be hard to guess.
 const SECRET_MIN: usize = 16;
 
 pub(super) const CONNECTOR: &[AccountKey] = &[

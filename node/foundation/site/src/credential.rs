@@ -85,7 +85,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
 
 const OAUTH_KEYS: [&str; 4] = ["client_id", "scope", "refresh_token_file", "ca_file"];
 
-/// Headers that the client sets itself.
+/// Headers that the HTTP client sets itself, and that therefore cannot carry an API key.
 const RESERVED_HEADERS: [&str; 6] =
     ["accept", "connection", "content-length", "content-type", "host", "transfer-encoding"];
 
@@ -101,7 +101,7 @@ pub(super) fn single_line(text: Located<String>) -> Result<String, OperatorError
     Err(invalid_value(&text, "a valid value", &next))
 }
 
-/// The secret in a file, which may be as long as a JWT.
+/// Parses a file that contains a single-line secret, which may be as long as a JWT.
 pub(super) fn parse_api_token(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).unwrap_or_default();
     let text = text.trim_end_matches(['\r', '\n']);
@@ -186,7 +186,7 @@ impl SiteReader<'_> {
         self.store_secret(id.secret(), path)
     }
 
-    /// Reads a secret file, whose content is sealed under `name` when the site is applied.
+    /// Reads a secret file. Its content is stored encrypted under `name` when the site is applied.
     pub(super) fn store_secret(&mut self, name: LookupName, path: &Located<String>) -> Result<(), OperatorError> {
         let bytes = self.attachment(path)?;
         let secret = parse_api_token(path, bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?;

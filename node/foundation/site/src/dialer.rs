@@ -136,7 +136,7 @@ fn rings_agent_first(spec: &CampaignSpec) -> bool {
     matches!(spec.dialling_mode, DiallingMode::Preview | DiallingMode::Progressive)
 }
 
-/// IANA zones with their prefixes.
+/// IANA time zones, each with its phone number prefixes.
 fn callee_zones() -> impl Iterator<Item = (&'static str, &'static str)> {
     let lines = CALLEE_ZONES.lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| line.split_once(' '))

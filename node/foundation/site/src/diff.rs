@@ -21,7 +21,7 @@ const LINES_MAX: usize = 400;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Difference {
-    /// Lines `+ …`, `- …`, `~ …`.
+    /// Diff lines, prefixed with `+` (added), `-` (removed) or `~` (changed).
     pub lines: Vec<String>,
     /// Extensions removed or changed.
     pub extensions: BTreeSet<Extension>,
@@ -212,7 +212,7 @@ pub fn password_changes(old: &Site, new: &ParsedSite, has_changed: impl Fn(&Exte
     let trunks = trunks.filter(|name| has_changed(&account_secret(name)));
     let mut lines: Vec<String> = trunks.map(|name| format!("~ password of trunk {name} changed")).collect();
     let lookups = new.lookups.keys();
-    // A host change re-seals the secret even if it is unchanged.
+    // Skip secrets whose host has changed: they are re-encrypted, and so would appear changed even if they are not.
     let lookups = lookups.filter(|name| old.host_of(name) == new.site.host_of(name));
     let lookups = lookups.filter(|name| has_changed(&lookup_secret(name)));
     lines.extend(lookups.map(|name| {
@@ -362,7 +362,8 @@ impl Diff<'_> {
 
 /// Merges consecutive lines that report the same change for several extensions.
 fn merge_extension_lines(lines: &mut Vec<String>) {
-    // Each change with its extensions; an entry without extensions is a verbatim line.
+    // Pairs of a change and the extensions that it applies to. An entry without extensions is some other line, which is
+    // passed through unchanged.
     let mut merged: Vec<(String, Vec<String>)> = Vec::new();
     for line in lines.drain(..) {
         let change = line.strip_prefix("~ extension ");

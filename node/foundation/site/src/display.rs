@@ -10,7 +10,7 @@ pub(super) fn optional<T: Display>(value: Option<T>) -> String {
     value.map_or_else(|| "none".to_owned(), |value| value.to_string())
 }
 
-/// A string for which empty means unset.
+/// Formats a string, showing an empty one as `none`.
 pub(super) fn non_empty(text: &str) -> String {
     optional(Some(text).filter(|text| !text.is_empty()))
 }

@@ -1,7 +1,8 @@
-//! Typed edits of the site text. Comments and layout are preserved; the caller validates the result as a whole.
+//! Structured edits of the site file's TOML text. Comments and layout are preserved; the caller validates the result as
+//! a whole.
 //!
-//! An object that shares its definition, through a range, a date list or an extension table, first gets a
-//! section of its own with the same settings.
+//! Several objects can share one definition: a range, a date list or an extension table. Before one of them is edited,
+//! it is split out into its own section with the same settings.
 
 mod document;
 mod object_names;
@@ -39,18 +40,18 @@ pub struct Draft {
     document: DocumentMut,
     /// The validated site before the edits.
     site: Arc<Site>,
-    /// The paths given to uploaded audio.
+    /// The paths under which uploaded audio files were stored.
     audio: BTreeSet<String>,
     /// The files that the text references. The caller loads them, at least [`Draft::table_paths`].
     pub files: Files,
     /// The paths of uploaded files other than audio.
     pub replaced: BTreeSet<String>,
-    /// The imported extensions that remain outside the text.
+    /// Imported extensions that are not defined in the site file text.
     pub imported: ImportedExtensions,
 }
 
 impl Draft {
-    /// Opens a stored version.
+    /// Starts a draft from a stored site version and its source text.
     pub fn new(site: Arc<Site>, text: &str) -> Result<Self, OperatorError> {
         let document = text.parse::<DocumentMut>();
         Ok(Self {
@@ -251,7 +252,7 @@ impl Draft {
     }
 }
 
-/// The new value of a key, for edits that change only a part of it.
+/// Computes a key's new value. Edits that add or remove list items, or set one table entry, are merged into `current`.
 fn merge(
     edit: &SiteEdit,
     key: &Key,

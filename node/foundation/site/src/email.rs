@@ -12,7 +12,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
 use super::{bind, display};
 
-/// Kept small, because the signature is stored with every message.
+/// Maximum signature size. It is small because the signature is stored with every message.
 const SIGNATURE_BYTES: usize = 4 << 10;
 
 pub(super) const EMAIL: &[AccountKey] = &[
@@ -198,7 +198,8 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Checks each mailbox against `[[credential]]`, which is read later.
+    /// Checks the login settings of each e-mail account. This is a separate pass because `[[credential]]` sections are
+    /// read after the accounts.
     pub(super) fn check_email_logins(&self) -> Result<(), OperatorError> {
         let site = &self.parsed.site;
         for (id, spec) in site.accounts.iter().filter(|(id, _)| id.medium() == Medium::Email) {

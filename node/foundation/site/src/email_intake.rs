@@ -58,7 +58,7 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
     display::list(spec.email.rules.iter().map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))))
 });
 
-/// An entry of `rules`.
+/// Keys of one entry in an account's `rules` list.
 pub(super) const RULE: &[RuleKey] = &[
     RuleKey::custom("to", "[\"billing@example.com\"]", "recipient addresses; `*` matches any text", |_, rule, part| {
         rule.to = read_patterns(part, "to", parse_address_pattern)?;

@@ -1,5 +1,5 @@
-//! Emergency numbers: the built-in ones of the tenant's country, plus those the site adds. They are reserved, since
-//! dialling one always reaches emergency services.
+//! Emergency numbers: the built-in list for the tenant's country, plus any that the site adds. They cannot be used as
+//! ordinary numbers, since dialling one always reaches emergency services.
 
 use strowger_dialplan::numbering;
 use strowger_model::pbx::dial_plan::emergency_service;

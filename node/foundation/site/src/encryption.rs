@@ -1,4 +1,4 @@
-//! Encryption keys for extensions and trunks, and allowed web origins.
+//! Site file settings for TLS and SRTP on extensions and trunks, and for allowed web origins.
 
 use std::net::Ipv6Addr;
 
@@ -94,7 +94,8 @@ pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
 .since(3)
 .display_with(|site| display::list(&site.embed_origins));
 
-/// An origin that CSP's `frame-ancestors` can express, and whose frames may use the microphone.
+/// Parses an origin that may embed the agent desktop. It must be valid in a CSP `frame-ancestors` directive, and use
+/// HTTPS or loopback so that the frame can access the microphone.
 fn parse_embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
     let origin = super::chat::parse_origin(text)?;
     let (scheme, authority) = origin.split_once("://").unwrap_or_default();

@@ -9,7 +9,7 @@ use strowger_platform::operator_error::OperatorError;
 use super::{ParsedSite, describe};
 use crate::read;
 
-/// A Berlin site next to a legacy PBX that has the numbers 1001 to 1020 and 4000 to 4009.
+/// Parses a Berlin site with a trunk to a legacy PBX, which has the numbers 1001 to 1020 and 4000 to 4009.
 fn site(rest: &str) -> Result<ParsedSite, OperatorError> {
     let text = format!(
         r#"{rest}

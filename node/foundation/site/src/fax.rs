@@ -9,7 +9,7 @@ use super::read::{Part, SiteReader, insert_unique, invalid_value, parse_email_ad
 
 type FaxKey = SiteKey<FaxSpec>;
 
-/// Maximum text length in the modem's header line.
+/// Maximum length of the text in the header line that the fax modem adds to each page.
 const HEADER_MAX: usize = 50;
 
 pub(super) const FAX: &[FaxKey] = &[

@@ -20,7 +20,8 @@ pub(super) const MONITORING: GlobalKey = GlobalKey::enumeration(
 
 const ROUTED: &str = "routed";
 
-/// The key `takeover`. `routed` is stored as address failover with every network routed.
+/// Implements the `takeover` key. The value `routed` is not a separate failover mode: it is stored as address failover,
+/// with `routed_networks` covering every address.
 impl EnumField for Site {
     fn all(&self) -> Vec<&'static str> {
         vec![FailoverMode::Address.as_str(), ROUTED, FailoverMode::Reinvite.as_str()]

@@ -84,7 +84,7 @@ impl SiteReader<'_> {
 /// The first and last day of `DATE` or `DATE..DATE`.
 fn parse_date_range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError> {
     let date = |part: &str| {
-        // The parser would also accept, and drop, a time of day.
+        // Require the exact date format, since the parser would otherwise accept a time of day and silently drop it.
         let date = part.parse::<Date>().ok().filter(|date| date.to_string() == part);
         date.ok_or_else(|| {
             invalid_value(text, "a valid date", "use YYYY-MM-DD, such as \"2027-01-01\" or \"2027-12-24..2027-12-31\"")

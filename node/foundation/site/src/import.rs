@@ -55,11 +55,11 @@ struct Importer {
     targets: BTreeSet<String>,
 }
 
-/// Adds the extensions of a table to `site`, whose site file is `text`. With `replace`, extensions of earlier imports
+/// Adds the extensions of a table to `site`, whose site file is `text`. With `replace`, previously imported extensions
 /// that are not in this table are removed.
 ///
 /// # Errors
-/// The invalid rows; nothing is imported then.
+/// Returns the invalid rows, in which case nothing is imported.
 pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Result<Import, InvalidSheet> {
     let mut importer = Importer {
         result: Import { site: site.clone(), ..Import::default() },
@@ -189,7 +189,7 @@ impl Importer {
         Ok(user)
     }
 
-    /// An empty cell clears a setting; an absent column keeps it.
+    /// Applies a row's settings to an extension. An empty cell clears a setting; an absent column leaves it unchanged.
     fn configure(&mut self, table: &Table, user: &mut User, mut spec: ExtensionSpec) {
         let site = &mut self.result.site;
         if table.has("name") || table.has("first_name") || table.has("last_name") {

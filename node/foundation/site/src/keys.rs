@@ -24,10 +24,10 @@ use super::bind::Binding;
 use super::display;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 
-/// One key of a section that describes an `S`.
+/// Declares one key of a section that is parsed into an `S`.
 pub(super) struct SiteKey<S: 'static> {
     pub(super) name: &'static str,
-    /// The feature level of the release that introduced it.
+    /// The feature level of the release that introduced this key.
     pub(super) level: u32,
     /// An example value in TOML syntax.
     pub(super) example: &'static str,
@@ -41,11 +41,12 @@ pub(super) struct SiteKey<S: 'static> {
     pub(super) alternative_to: Option<&'static str>,
 }
 
-/// A key that cannot go into a table until [`NeedsLevel::since`] has stated its feature level.
+/// An incomplete key declaration. It must be given a feature level with [`NeedsLevel::since`] before it can be put in a
+/// key table.
 pub(super) struct NeedsLevel<S: 'static>(SiteKey<S>);
 
 impl<S> NeedsLevel<S> {
-    /// Sets the feature level. A new key uses the currently open level, as a literal.
+    /// Sets the feature level. For a new key, write the level of the upcoming release as a literal.
     pub(super) const fn since(mut self, level: u32) -> SiteKey<S> {
         self.0.level = level;
         self.0
@@ -209,7 +210,8 @@ impl<S> SiteKey<S> {
         })
     }
 
-    /// A key that its section's own reader handles, such as `SiteReader::ring_group`, instead of [`read_into`].
+    /// Declares a key that [`read_into`] skips, because the section's own reader (such as `SiteReader::ring_group`)
+    /// parses it.
     pub(super) const fn manual(name: &'static str, example: &'static str, description: &'static str) -> NeedsLevel<S> {
         Self::declare(name, example, description, Value::Manual)
     }
@@ -292,7 +294,7 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, description, Value::Texts(read))
     }
 
-    /// A value that `read` extracts from the section itself.
+    /// Declares a key with a custom parser, `read`, which has access to the whole section.
     pub(super) const fn custom(
         name: &'static str,
         example: &'static str,
@@ -302,8 +304,8 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, description, Value::Custom(read))
     }
 
-    /// Sets how diffs format the value. Numbers, flags, enums, audio and bound fields have a default format; other
-    /// values are omitted without one.
+    /// Sets how diffs format the value. Numbers, flags, enums, audio and bound fields have a default format; any other
+    /// key appears in diffs only if this is set.
     pub(super) const fn display_with(mut self, format: fn(&S) -> String) -> Self {
         self.display = Some(format);
         self
@@ -374,7 +376,8 @@ impl<S: Clone> SiteKey<S> {
         self.format_with(spec, &mut None)
     }
 
-    /// Like [`Self::format_value`]. The accessors need `&mut S`, so the keys of one `spec` share a `scratch` clone.
+    /// Like [`Self::format_value`], but reuses a clone of `spec`. The field accessors need `&mut S`, so `scratch`
+    /// caches one clone for all keys of the same `spec`.
     pub(super) fn format_with(&self, spec: &S, scratch: &mut Option<S>) -> Option<String> {
         if let Some(format) = self.display {
             return Some(format(spec));
@@ -393,7 +396,7 @@ impl<S: Clone> SiteKey<S> {
         }
     }
 
-    /// Describes the accepted values: type, unit and range. Any `spec` will do.
+    /// Describes the accepted values: type, unit and range. The result does not depend on the values in `spec`.
     pub(super) fn describe_type(&self, spec: &S) -> String {
         match &self.value {
             Value::Number(range, ..) => {
@@ -413,7 +416,8 @@ impl<S: Clone> SiteKey<S> {
             | Value::Texts(_)
             | Value::Custom(_) => {}
         }
-        // Other types are inferred from the example. A test parses the examples, so one of the wrong type fails.
+        // Other types are inferred from the example value. A test parses all examples, which catches any of the wrong
+        // type.
         let is_audio = self.example.contains(".wav") || self.example.contains(SITE_TTS_PREFIX);
         let type_name = match self.example.as_bytes() {
             [b'"' | b'\'', ..] if !SITE_FILE_KEYS.contains(&self.name) => "string",
@@ -469,7 +473,8 @@ struct Rule {
     alternative_to: Option<&'static str>,
 }
 
-/// The whole chain of alternatives if `last` ends one; otherwise just `last`.
+/// If `last` is the final key in a chain of mutually exclusive alternatives, returns all keys in that chain; otherwise
+/// just `last`.
 fn alternative_chain(rules: &[Rule], last: &Rule) -> Vec<&'static str> {
     let mut choices = vec![last.name];
     if last.alternative_to.is_none() || rules.iter().any(|key| key.alternative_to == Some(last.name)) {
@@ -504,7 +509,7 @@ pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec
     others.filter(|other| *other != name).collect()
 }
 
-/// All errors that [`check`] looks for. Also records the newest key.
+/// Returns all errors that [`check`] looks for, and records the key with the highest feature level so far.
 fn key_errors<S>(keys: &[&[SiteKey<S>]], reader: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
     let rules = rules(keys);
     record_newest_key(&rules, part, &mut reader.parsed.newest_key);
@@ -591,7 +596,7 @@ impl SiteReader<'_> {
         Ok(spec)
     }
 
-    /// Records the feature level of a value that is newer than its key.
+    /// Records that a value requires a higher feature level than its key does.
     pub(super) fn require_level(&mut self, name: &'static str, level: u32, location: String) {
         if self.parsed.newest_key.as_ref().is_none_or(|key| key.level < level) {
             self.parsed.newest_key = Some(NewestKey { name, level, location });

@@ -225,7 +225,7 @@ pub(super) fn read_identifier(part: &mut Part<'_, '_>) -> Result<Located<String>
 }
 
 impl SiteReader<'_> {
-    /// Resolves `required_fields`. Agents can write only key fields.
+    /// Resolves the names in `required_fields`. They must be key fields, since agents cannot edit any others.
     pub(super) fn key_fields_named(&self, names: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
         let fields = &self.parsed.site.records.customer_fields;
         let mut resolved = Vec::new();
@@ -265,7 +265,7 @@ impl SiteReader<'_> {
         let (name, field) = self.field_spec(&mut part, &customer::BUILT_IN_FIELDS)?;
         let canonical = customer_column(&name.value);
         if canonical != name.value {
-            // An import would never populate it.
+            // Imports treat this name as an alias of another column, so they would never populate the field.
             let expected = format!("allowed as a field name: imports treat it as `{canonical}`");
             let next = format!("use name = \"{canonical}\", or another name");
             return Err(invalid_value(&name, &expected, &next));

@@ -1,4 +1,4 @@
-//! `[[target]]` and `[[canary]]` in a site file.
+//! The `[[target]]` and `[[canary]]` sections: KPI goals, and gradual rollouts of IVR menus and flows.
 
 use strowger_model::limits::{CANARIES, CANARY_SAMPLE, TARGETS};
 use strowger_model::site::{Script, Target};

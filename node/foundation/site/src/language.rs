@@ -1,6 +1,8 @@
-//! Prompt sets for speaking TTS variables: the built-in ones and those in a site's `[[language]]` directories.
+//! Prompt sets: the per-language words and rules used to speak TTS variables such as dates and amounts. They are either
+//! built in or loaded from a site's `[[language]]` directories.
 //!
-//! A word without a recording is synthesised when the site is applied, in the voice of the text that needs it.
+//! A word without a recording is synthesised when the site is applied, using the voice of the prompt that contains the
+//! variable.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
@@ -160,7 +162,7 @@ impl SiteReader<'_> {
         Ok(true)
     }
 
-    /// Reads a `language` key, and prepares the system prompts of a prompt pack.
+    /// Parses a `language` key. If it names a custom prompt pack, also prepares that pack's system prompts.
     pub(super) fn prompt_language(&mut self, name: &Located<String>) -> Result<Language, OperatorError> {
         let code = name.value.as_str();
         if let Some(built_in) = Language::parse(code) {
@@ -200,7 +202,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The audio for a word: its recording, or else TTS in the voice of the text that needs it.
+    /// The audio for a word: its recording if there is one, otherwise TTS in the voice of `utterance`.
     fn word_audio(
         &mut self,
         source: &PromptSetSource,
@@ -285,7 +287,7 @@ steps = [
         read("site.toml", &format!("{site}{language}"), &files)
     }
 
-    /// The flow's text, and its rendering for this value.
+    /// Returns the flow's TTS template, and the text that it renders for `value`.
     fn render(site: &Site, value: &str) -> (TextSpec, String) {
         let step = site.flows.values().next().map(|flow| &flow.steps[1]);
         let Some(FlowStep::Play(prompt)) = step else {

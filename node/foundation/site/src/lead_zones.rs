@@ -13,7 +13,7 @@ const ZONE_HEADINGS: &str =
 const STATE_HEADINGS: &str = "state st statecode statename province prov provincecode stateprovince stateorprovince homestate \
     addressstate mailingstate mailingstateprovince billingstate billingstateprovince";
 
-/// North American zones with their folded names, and the states and provinces that are at least partly in them.
+/// North American time zones, as `(IANA name, normalised aliases, states and provinces at least partly in the zone)`.
 const REGIONS: &[(&str, &str, &str)] = &[
     (
         "America/New_York",
@@ -55,16 +55,16 @@ const REGIONS: &[(&str, &str, &str)] = &[
     ("Pacific/Pago_Pago", "sst", "as americansamoa"),
 ];
 
-/// Resolves the leads of one upload.
+/// Resolves the time zones of the leads in one upload.
 #[derive(Debug, Default)]
 pub struct LeadZones {
-    /// TZ rules by IANA name, since each costs a file read.
+    /// Cache of TZ rules by IANA name, since each lookup reads a file.
     rules: BTreeMap<String, String>,
 }
 
 impl LeadZones {
-    /// A lead's sorted TZ rules, and a warning for each unusable value. `is_nanp` means that its country code is 1;
-    /// elsewhere, `WA` and `CST` mean other places.
+    /// Returns a lead's sorted TZ rules, and a warning for each unusable value. `is_nanp` is true if the lead's country
+    /// code is 1; outside North America, abbreviations such as `WA` and `CST` refer to other places.
     pub fn resolve(
         &mut self,
         columns: &[(String, String)],
@@ -75,7 +75,7 @@ impl LeadZones {
         for (heading, text) in columns {
             let name = fold(heading);
             let zones = if name.ends_with("timezone") || list_contains(ZONE_HEADINGS, &name) {
-                // VICIdial's default offset is 0.00.
+                // Treat a zero offset as unset, since 0.00 is VICIdial's default.
                 if text.chars().all(|char| "0.,+- ".contains(char)) {
                     continue;
                 }
@@ -91,7 +91,8 @@ impl LeadZones {
                     "\"{text:.40}\" in column \"{heading:.40}\" gives no time zone, so calling hours ignore it"
                 ));
             }
-            // Columns that agree narrow each other, as `TX` and `CST` do. Those that disagree all apply.
+            // If two columns have zones in common, as `TX` and `CST` do, keep only those. If they conflict, the zones
+            // of both apply.
             match groups.iter_mut().find(|earlier| !earlier.is_disjoint(&zones)) {
                 Some(earlier) => earlier.retain(|rule| zones.contains(rule)),
                 None => groups.push(zones),
@@ -104,7 +105,8 @@ impl LeadZones {
 
     fn zone(&mut self, text: &str, is_nanp: bool, now: Timestamp) -> BTreeSet<String> {
         if let Some(minutes) = offset_minutes(text) {
-            // The zones that have this offset now also supply its daylight saving rules.
+            // Prefer the North American zones that currently have this offset, since they come with daylight saving
+            // rules.
             let mut found = self.regions(|zone, names, _| {
                 is_nanp
                     && !names.is_empty()

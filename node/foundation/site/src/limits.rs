@@ -54,7 +54,8 @@ pub const PHONE_FILE_BYTES: usize = 256 << 10;
 /// warning.
 pub const PHONEBOOK_ENTRIES: usize = 1_000;
 
-/// The output bytes and fuel that a template gains per phonebook entry, so that no phonebook breaks provisioning.
+/// Extra output bytes and execution fuel that a template is allowed per phonebook entry, so that a large phonebook
+/// cannot break provisioning.
 pub const PHONEBOOK_ENTRY_BUDGET: usize = 1_024;
 
 /// Execution fuel for a phone template: a few milliseconds.
@@ -120,7 +121,7 @@ pub const SPANS_PER_DAY_MAX: usize = 8;
 /// Holidays per schedule.
 pub const HOLIDAYS_MAX: usize = 1_000;
 
-/// Years ahead for which recurring holidays are expanded. About 80 days a year then fit [`HOLIDAYS_MAX`].
+/// Years ahead for which recurring holidays are expanded. This allows about 80 holidays a year within [`HOLIDAYS_MAX`].
 pub const HOLIDAY_YEARS_AHEAD: i16 = 10;
 
 /// Size of an iCalendar file, checked before parsing.

@@ -193,7 +193,7 @@ impl SiteReader<'_> {
         Ok(LookupName::from(name.value.as_str()))
     }
 
-    /// Stores the `secret_file` of a lookup or CRM sync under `name`. Returns whether there is one.
+    /// Stores the `secret_file` of a lookup or CRM sync under `name`. Returns whether a secret is configured.
     pub(super) fn read_source_secret(
         &mut self,
         part: &mut Part<'_, '_>,

@@ -13,7 +13,7 @@ use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
 
-/// Bounded because every message triggers an MWI NOTIFY to each member.
+/// Maximum members of a shared mailbox, since every message triggers an MWI NOTIFY to each member.
 const MEMBERS_MAX: usize = 100;
 
 pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
@@ -123,7 +123,8 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     .display_with(|mailbox| display::list(&mailbox.members)),
 ];
 
-/// The names of the mailboxes in a section, which other sections may refer to before it is read.
+/// The mailbox names that a section defines. They are collected up front so that sections that are parsed earlier can
+/// refer to them.
 pub(super) fn names_of(part: &Part<'_, '_>) -> Vec<String> {
     let extensions = part.peek("extension").map(range::expand);
     let extensions = extensions.and_then(Result::ok).unwrap_or_default();
@@ -153,7 +154,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Resolves `voicemail_operator`, which is read before the objects that it can name.
+    /// Resolves `voicemail_operator`. This is deferred because the key is read before the objects that it can refer to.
     pub(super) fn resolve_voicemail_operator(&mut self) -> Result<(), OperatorError> {
         if let Some(text) = self.voicemail_operator.take() {
             self.parsed.site.mailboxes.operator = Some(self.exit_target(&text)?);
@@ -170,7 +171,8 @@ impl SiteReader<'_> {
             }
         } else if let Some(text) = part.text("queue")? {
             let queue = self.queue_named(&text.value, &text.location)?;
-            // Agents return the mailbox's calls, even if the queue offers no callback to waiting callers.
+            // Agents call back the people who leave a message, so the queue needs a callback rule even if it offers no
+            // callback to waiting callers.
             if let Some(spec) = self.parsed.site.queues.get_mut(&queue) {
                 let callback = &mut spec.treatment.callback;
                 callback.get_or_insert_with(Callback::for_voicemail);

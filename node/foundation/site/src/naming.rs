@@ -59,8 +59,8 @@ pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError>
     })
 }
 
-/// Names appear in SIP URIs, metrics, rows and lists, so they are limited to letters of any script, digits and a few
-/// symbols that need no escaping.
+/// Validates a name. Names appear in SIP URIs, metrics, stored rows and lists, so they are limited to Unicode letters,
+/// digits and a few symbols that need no escaping.
 pub(super) fn check_name(name: &str) -> Result<(), String> {
     let is_valid_length = name.chars().count() <= limits::NAME_CHARS_MAX && !name.is_empty();
     let has_valid_chars = name.chars().all(|c| c.is_alphanumeric() || ".-_+*#".contains(c));

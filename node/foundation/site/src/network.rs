@@ -1,4 +1,4 @@
-//! `[[network]]` in a site file, and the trunk key that names one.
+//! The `[[network]]` section, and the `network` key of a trunk.
 
 use std::net::IpAddr;
 

@@ -42,7 +42,8 @@ fn until_as_str(is_sticky: bool) -> &'static str {
     if is_sticky { "toggled" } else { "schedule" }
 }
 
-/// Keys that refer to extensions and codes, which are read after the hours.
+/// A schedule's unresolved night mode keys. They refer to extensions and feature codes, which are read after
+/// `[[hours]]`.
 pub(super) struct NightModeKeys {
     hours: HoursName,
     code: Located<String>,

@@ -1,10 +1,10 @@
 //! Setting names from other PBXs, such as Asterisk, FreePBX and FreeSWITCH. The unknown-key error suggests the Strowger
 //! equivalent.
 
-/// Space-separated foreign names, and the hint for them.
+/// Space-separated setting names used by other PBXs, and the hint to show for any of them.
 type Row = (&'static str, &'static str);
 
-/// The name of the top level in error messages.
+/// How error messages refer to the top level of the site file.
 const FILE: &str = "the site file";
 
 const SECTIONS: &[(&str, &[Row])] = &[
@@ -226,7 +226,7 @@ mod tests {
     use super::super::{read, reference};
     use super::*;
 
-    /// The keys of each section, with the section names as the top-level keys.
+    /// The valid keys of each section. Section names are listed as the keys of [`FILE`].
     fn known_keys() -> BTreeMap<String, BTreeSet<String>> {
         let text = reference::reference();
         let mut known: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();

@@ -11,7 +11,8 @@ use strowger_model::site::NumberRule;
 
 /// Premium-rate prefixes by calling code, without the trunk prefix.
 const PREMIUM: &[(&str, &[&str])] = &[
-    // No area code starts with 0 or 1, so these can only be a short code, such as 11880, with trailing digits.
+    // No area code starts with 0 or 1, so such a number can only be a short code (such as 11880) followed by extra
+    // digits.
     ("1", &["0", "1", "900"]),
     ("7", &["803", "809"]),
     ("27", &["862", "863", "864", "865", "866", "867", "868", "869"]),
@@ -74,8 +75,8 @@ const PREMIUM: &[(&str, &[&str])] = &[
     ("97", &["9"]),
 ];
 
-/// Default rules that only older stored sites contain. A prefix removed from the tables belongs here,
-/// or it is shown among those sites' `numbers_closed`.
+/// Former default rules, which remain in sites stored by older versions. When you remove a prefix from the tables, add
+/// it here; otherwise those sites would show it as one of their own `numbers_closed`.
 pub(super) const RETIRED: &[&str] = &["+35290"];
 
 /// Prefixes of domestic premium-rate short codes, mainly directory enquiries, which can connect the caller to any
@@ -94,8 +95,8 @@ const SHORT_CODES: &[(&str, &[&str])] = &[
     ("86", &["160", "168"]),
 ];
 
-/// Countries where full numbers share a prefix with [`SHORT_CODES`], as Reading's do (+44 118), with the minimum length
-/// of such a number without the calling code.
+/// Countries where ordinary numbers share a prefix with [`SHORT_CODES`], such as the UK area code for Reading (+44
+/// 118). Each entry gives the minimum length of an ordinary number, excluding the calling code.
 const OVERLAPPING: &[(&str, usize)] = &[("33", 9), ("44", 10), ("46", 7), ("86", 11)];
 
 /// Rules that bar premium-rate numbers in international format, including short codes, since carriers accept them in
@@ -121,8 +122,8 @@ pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
     })
 }
 
-/// Rules for the premium-rate ranges of all numbering plans that [`rules`] does not cover. A
-/// redundant longer prefix would override a site's `numbers_open`.
+/// Rules for the premium-rate ranges in all numbering plans, excluding those that [`rules`] already covers. Redundant
+/// rules are dropped because the longest prefix wins, so they would override a site's `numbers_open`.
 pub(super) fn plan_rules() -> &'static [NumberRule] {
     static RULES: LazyLock<Vec<NumberRule>> = LazyLock::new(|| {
         let mut all = Vec::new();

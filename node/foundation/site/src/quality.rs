@@ -20,7 +20,7 @@ type ScorecardKey = SiteKey<Scorecard>;
 type CriterionKey = SiteKey<Criterion>;
 type RuleKey = SiteKey<SamplingRule>;
 
-/// Maximum length of a title or help text. Each review stores a copy.
+/// Maximum length of a title or help text, which is copied into every review.
 const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) const SCORECARD: &[ScorecardKey] =
@@ -203,7 +203,7 @@ impl SiteReader<'_> {
         Ok(criteria)
     }
 
-    /// The name of an existing scorecard.
+    /// Checks that the scorecard exists, and returns its name.
     pub(super) fn scorecard_named(&self, text: &Located<String>) -> Result<String, OperatorError> {
         let names = self.parsed.site.quality.scorecards.keys().map(String::as_str);
         check_reference("scorecard", &text.value, &text.location, names)?;

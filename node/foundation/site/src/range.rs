@@ -69,7 +69,7 @@ fn is_consecutive(name: &str, next: &str) -> bool {
         && number(to).is_some()
 }
 
-/// Prefix and trailing digits.
+/// Splits a name into its prefix and trailing digits; `None` if it does not end in a digit.
 fn split(name: &str) -> Option<(&str, &str)> {
     let digits = name.bytes().rev().take_while(u8::is_ascii_digit).count();
     (digits > 0).then(|| name.split_at(name.len() - digits))

@@ -325,8 +325,8 @@ pub(super) struct SiteReader<'a> {
     pub(super) script_owners: Vec<(String, Located<String>)>,
 }
 
-/// Reads a whole site, continuing past errors. A misspelt section is reported on its own, without the unknown
-/// references that it causes.
+/// Reads a whole site, continuing past errors. A misspelt section name is reported alone, without the unknown-reference
+/// errors that it would cause.
 pub(super) fn read_site(
     mut root: Part<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
@@ -415,7 +415,8 @@ pub(super) fn read_site(
     reader.read_sections("trunk", trunks, SiteReader::trunk);
     reader.read_sections("route", routes, SiteReader::route);
     super::route::sort(&mut reader.parsed.site.routes);
-    // After the routes, since an emergency number can be dialled with a route prefix and no parking slot may shadow it.
+    // Read these after the routes: an emergency number can be dialled with a route prefix, and no parking slot may
+    // shadow that form.
     reader.read_sections("park", parks, SiteReader::park);
     reader.read_sections("room", rooms, SiteReader::room);
     reader.read_sections("outcome", outcomes, SiteReader::outcome);
@@ -452,7 +453,7 @@ pub(super) fn read_site(
     reader.read_sections("keyword", keywords, SiteReader::keyword_rule);
     reader.read_sections("training", training, SiteReader::training_scenario);
     reader.read_sections("credential", credentials, SiteReader::credential);
-    // Their formulas may reference anything defined by the preceding sections.
+    // The formulas in these sections may reference anything defined by the preceding ones.
     reader.read_sections("value", values, SiteReader::customer_value);
     reader.read_sections("segment", segments, SiteReader::customer_segment);
     reader.read_sections("campaign", campaigns, SiteReader::campaign);

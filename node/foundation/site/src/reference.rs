@@ -350,7 +350,7 @@ fn add_channel_sections(doc: &mut Reference) {
     doc.section_with("[[sms]]", "SMS accounts. See [SMS](../operators/sms.md).", &[common, smpp], &sms);
     doc.push_str("\nHTTP gateways take these instead of the SMPP keys:\n");
     doc.table_with(&[gateways], &sms);
-    // The example has one protocol; typed edits need the keys of all.
+    // The example shows only the SMPP keys, but the editor's schema needs the keys of every protocol.
     doc.sections.pop();
     doc.sections.push(Section::new("[[sms]]", &[common, super::sms::SMS], &sms));
     doc.section_with(
@@ -402,7 +402,8 @@ fn add_crm_sections(doc: &mut Reference) {
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
         &[campaign::CAMPAIGN, super::dialer::DIALER],
     );
-    // These keys are mutually exclusive, so they are not part of the section's example.
+    // The campaign content keys are mutually exclusive, so the example omits them. The editor's schema still needs all
+    // keys.
     doc.sections.pop();
     doc.sections.push(Section::new("[[campaign]]", tables::CAMPAIGN, &CampaignSpec::default()));
     doc.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
@@ -514,7 +515,8 @@ pub(super) mod tests {
         );
     }
 
-    /// The level of the first release whose interface inventory has this key, else the open level.
+    /// The feature level of the first release whose interface inventory lists this key, or the upcoming release's level
+    /// if none does.
     fn released_level(inventories: &[String], section: &str, key: &str) -> u32 {
         let scope = format!("site {section}:");
         let lacks = |inventory: &&String| {
@@ -575,7 +577,7 @@ pub(super) mod tests {
                 None => other.push(line),
             }
         }
-        // These runs of four keys apply only to the first alternative of their sections.
+        // Each of these groups of four keys is valid only with its section's first alternative key, so remove them.
         for first_key in ["items = ", "client_id = \"strowger\""] {
             let is_run = |run: &[&str]| {
                 run[0].starts_with(first_key)
@@ -595,7 +597,7 @@ pub(super) mod tests {
             let Some((key, _)) = line.trim_start_matches("# or ").split_once(" = ") else {
                 continue;
             };
-            // No key accepts a time value. The key's alternatives are removed.
+            // A TOML time is invalid for every key. Also remove the key's alternatives, which would conflict with it.
             let mut changed = lines.clone();
             let invalid = format!("{key} = 07:32:00");
             changed[index] = &invalid;

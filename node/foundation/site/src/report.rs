@@ -133,7 +133,7 @@ impl SiteReader<'_> {
         insert_unique(reports, "report", &name, spec)
     }
 
-    /// Completes the schedule of a saved report.
+    /// Validates a scheduled report that runs a saved report, and fills in its client and interval.
     fn complete_saved_report(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
         if let Some(location) = part.key_location("of").or_else(|| part.key_location("by")) {
             return Err(value_error("the SQL of a saved report defines its rows", "remove `of` and `by`", location));
@@ -175,7 +175,8 @@ impl SiteReader<'_> {
     }
 }
 
-/// Completes an HTML report. Without `by` it is stored as `whole`, and its period decides the interval.
+/// Validates an HTML report and fills in its subject. If `by` is unset, the interval is stored as `whole`, which means
+/// that it is derived from the reporting period.
 fn complete_html_report(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
     let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
     if ["of", "shows"].iter().any(|key| part.key_location(key).is_some()) {

@@ -8,9 +8,9 @@ use super::bind;
 use super::keys::SiteKey;
 use super::read::invalid_value;
 
-/// Keeps an INVITE within one UDP datagram.
+/// Maximum size of an Alert-Info value, chosen so that an INVITE still fits in one UDP datagram.
 const ALERT_INFO_BYTES: usize = 128;
-/// Leaves room for the name on a phone's display.
+/// Maximum length of a name prefix, chosen to leave room for the caller's name on a phone's display.
 const NAME_PREFIX_CHARS: usize = 24;
 
 macro_rules! alerting_keys {

@@ -146,7 +146,8 @@ impl SiteReader<'_> {
     }
 }
 
-/// Orders routes for the lookup: restricted ones first; within each group, patterns in file order, then the longest prefix.
+/// Sorts routes into matching order. Routes restricted to certain extensions come first. Within each group, pattern
+/// routes come first in file order, followed by prefix routes, longest first.
 pub(super) fn sort(routes: &mut [RouteSpec]) {
     routes.sort_by_cached_key(|route| {
         let prefix = route.pattern.is_none().then(|| (Reverse(route.prefix.len()), route.prefix.clone()));
@@ -162,7 +163,7 @@ pub(super) fn title(route: &RouteSpec) -> String {
     }
 }
 
-/// The route for one entry of the form `PREPEND+PREFIX|PATTERN`, whose first two parts are optional.
+/// Builds the route for one `patterns` entry of the form `PREPEND+PREFIX|PATTERN`, whose first two parts are optional.
 fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) -> Result<RouteSpec, OperatorError> {
     let invalid = |next: &str| invalid_value(text, "a valid dial pattern", next);
     let entry = text.value.trim();
@@ -170,7 +171,7 @@ fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) ->
         return Err(invalid(&format!("use at most {} characters", limits::DIAL_PATTERN_BYTES_MAX)));
     }
     let entry = entry.strip_prefix('_').unwrap_or(entry);
-    // A leading + belongs to the number.
+    // A leading + is part of the number, not the separator after PREPEND.
     let plus = entry
         .match_indices('+')
         .map(|(at, _)| (&entry[..at], &entry[at + 1..]))

@@ -22,7 +22,7 @@ pub const LEAD_NAMES: [&str; 2] = ["name", "external_id"];
 /// Validates a URL template.
 ///
 /// # Errors
-/// The reason, phrased to follow the URL in a message.
+/// Returns a message fragment, such as "has an unmatched brace", to be appended to the URL.
 pub fn check(url: &str) -> Result<(), String> {
     let rest = ["https://", "http://"];
     let rest = rest.iter().find_map(|scheme| url.strip_prefix(*scheme));

@@ -607,7 +607,8 @@ fn format_prompt(prompt: &Prompt) -> String {
     }
 }
 
-/// The names of all menus and flows, which other sections may refer to before these are read.
+/// The names of all menus and flows. They are collected up front so that sections that are parsed earlier can refer to
+/// them.
 pub(super) fn declared_scripts(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -> Vec<Located<Script>> {
     let menus = menus
         .iter()

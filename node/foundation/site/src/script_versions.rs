@@ -1,4 +1,5 @@
-//! Versions of agent scripts. Each is stored as a script named `NAME@VERSION`, so that answers record it too.
+//! Agent script versions. Each version is stored as a separate script named `NAME@VERSION`, so recorded answers also
+//! identify the version.
 
 use strowger_model::site::{AgentScriptSpec, CampaignSpec, Site};
 use strowger_platform::operator_error::{OperatorError, code};

@@ -40,7 +40,8 @@ impl<'s> Sheet<'s> {
         Self { file, bytes, lines: &[] }
     }
 
-    /// Reads at most `limit` rows with `read`. Also returns warnings about what was ignored or assumed.
+    /// Parses up to `limit` rows with `read`. Also returns warnings about ignored columns and any assumptions that the
+    /// table reader made.
     pub(crate) fn read<T>(
         self,
         site: &Site,

@@ -14,8 +14,8 @@ use super::keys::TrunkKey;
 use super::read::{Part, invalid_value, value_error};
 use super::{display, range};
 
-/// The longest IPv4 and IPv6 prefixes that count as wide for a public network: more than 256 addresses, or more than
-/// one subscriber line.
+/// A public IPv4 or IPv6 network counts as wide if its prefix is at most this long, meaning that it covers more than
+/// 256 IPv4 addresses or more than one IPv6 subscriber line.
 const WIDE_PREFIX_LEN: (u8, u8) = (23, 63);
 
 /// Read by [`check`]. It only acknowledges the risk, and has no other effect.

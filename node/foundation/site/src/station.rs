@@ -12,7 +12,7 @@ use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name};
 
 type StationKey = SiteKey<StationSpec>;
 
-/// With the maximum capacity, this bounds the index keys that a booking reads.
+/// Minimum slot length. Together with the maximum capacity, it limits how many index keys a booking has to read.
 const SLOT_MS_MIN: u64 = 5 * 60_000;
 
 pub(super) const STATION: &[StationKey] = &[

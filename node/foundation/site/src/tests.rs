@@ -180,7 +180,7 @@ fn extension_caller_id_must_be_a_site_number() {
         Ok(extensions.map(|extension| site.site.extensions[&extension].caller_id.clone()))
     };
     let main = Some("4008".to_owned());
-    // 4008 in Beijing, as it is dialled from abroad.
+    // The Beijing number 4008 in E.164 format.
     let e164 = Some("+86104008".to_owned());
     assert_eq!(caller_ids("+86 10 4008"), Ok([e164, main]));
     for (other, expected) in [

@@ -7,7 +7,7 @@ use super::keys::SiteKey;
 use super::read::{Part, SiteReader, insert_unique, read_name, value_error};
 use super::{bind, display};
 
-/// More turns would not fit into the maximum duration of a training call.
+/// Maximum turns per scenario; more would not fit within the maximum duration of a training call.
 const TURNS_MAX: usize = 100;
 
 type ScenarioKey = SiteKey<ScenarioSpec>;

@@ -12,7 +12,7 @@ use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, val
 use super::webhook::{check_url, rejection_reason};
 use super::{bind, display};
 
-/// Each phrase of a rule costs one pass over each transcript.
+/// Maximum phrases per rule, since each one requires a scan of every transcript.
 const PHRASES_MAX: usize = 200;
 const PHRASE_BYTES: usize = 200;
 

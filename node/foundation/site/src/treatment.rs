@@ -241,7 +241,8 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Operat
     Ok(())
 }
 
-/// Warns about keys that need another key. Released versions accept these sites, so they are not errors.
+/// Warns about keys that have no effect without another key. These are not errors because earlier releases accepted
+/// such sites.
 pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String> {
     let treatment = &queue.treatment;
     let is_silent = treatment.announce_ms == 0;

@@ -1,18 +1,19 @@
 //! Detects letters typed instead of digits: `1O20`, with the letter O, looks like an extension but cannot be dialled.
 //!
-//! Names such as `b000` or `12b` are valid, so a letter counts as a typo only if it follows a digit, resembles one, and
-//! all other characters do too. A part after `_` or `.` is checked separately: `1_O20`.
+//! Names such as `b000` or `12b` are valid, so a letter counts as a typo only if it follows a digit and every character
+//! in the name is or resembles a digit. Parts separated by `_` or `.` are checked separately, so `1_O20` is accepted.
 
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-/// From this length, a name counts as a phone number, so a leading letter is a typo too.
+/// Names of at least this length are treated as phone numbers, in which even a leading letter is a typo.
 const NUMBER_DIGITS: usize = 7;
 
 /// Maximum number of possible typos reported.
 const WARNINGS_MAX: usize = 8;
 
-/// The zero of other scripts, each followed by the digits 1 to 9: full-width, Arabic, Persian and Devanagari.
+/// The Unicode zero digit in full-width, Arabic, Persian and Devanagari script. The digits 1 to 9 are the code points
+/// that follow it.
 const ZEROS: [char; 4] = ['\u{ff10}', '\u{660}', '\u{6f0}', '\u{966}'];
 
 /// The digit that a character resembles.
@@ -58,8 +59,8 @@ pub(super) fn check_typo(text: &Located<String>) -> Result<(), OperatorError> {
     Err(OperatorError::new(code, what, next).at(text.location.clone()))
 }
 
-/// Warns about names such as `10S0`, where a letter between digits may be a typo. They may also be intended, as for a
-/// room on floor S. Only the first few are reported.
+/// Warns about names such as `10S0`, where a letter between digits may be a typo. This is not an error because the
+/// letter may be intended, as for a room on floor S. Only the first few are reported.
 pub(super) fn typo_warnings<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let to_digit = |c: char| match c {
         'S' => Some('5'),

@@ -62,7 +62,8 @@ pub(super) fn read_table(site: &Site, file: &str, bytes: &[u8]) -> Result<(Vec<U
         sheet.read(site, &pbx::extensions(), pbx::require_extensions, limits::EXTENSIONS_MAX, |table, row| {
             let mut user = User::read(table, row)?;
             user.defer_follow_me();
-            // An upgrade must not start recording for a site that already references a PBX export.
+            // Require an explicit `record` column. Otherwise an upgrade could turn on recording for a site that already
+            // uses an export from another PBX.
             if let Some(rule) = user.record.take_if(|_| !table.has("record")) {
                 user.notes.push(format!("recording columns ignored: add a `record` column with \"{rule}\""));
             }
@@ -136,7 +137,8 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Normalises an outbound caller ID. That it belongs to the site is checked once all numbers are known.
+    /// Normalises an outbound caller ID. Whether it is one of the site's numbers is checked later, once all numbers are
+    /// known.
     pub(super) fn external_caller_id(&mut self, text: Located<String>) -> Result<String, OperatorError> {
         let digits = numbering::strip_separators(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));

@@ -99,7 +99,8 @@ pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     Err(invalid_value(text, "a valid destination URL", next))
 }
 
-/// The error and hint if a URL is unencrypted or private. `allow_private` is as in [`WebhookSpec`].
+/// Returns an error message and hint if a URL is unencrypted or has a private address. `allow_private` permits both;
+/// see [`WebhookSpec`].
 pub(super) fn rejection_reason(url: &str, allow_private: bool) -> Option<(&'static str, &'static str)> {
     let uri: Uri = url.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);

@@ -60,7 +60,7 @@ impl Connection {
         buffer.reserve(4_096);
         let read = self.stream.read_buf(buffer);
         match self.admission {
-            // A timeout alone would never fire while input keeps coming.
+            // Check the login deadline explicitly, since the timeout would never fire while input keeps arriving.
             Admission::Anonymous { deadline, .. } if deadline <= Instant::now() => Err(io::ErrorKind::TimedOut.into()),
             Admission::Anonymous { deadline, .. } => timeout_at(deadline, read).await?,
             Admission::Authenticated { .. } => read.await,

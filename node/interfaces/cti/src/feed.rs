@@ -1,5 +1,6 @@
-//! Copies changed rows out of `apply`. Stored events are not sufficient: they lack the legs, and the row may have
-//! changed again by the time they are read. Nothing is copied while no client is connected.
+//! Copies the rows that each log entry changes while the state machine applies it. The stored events cannot be used
+//! instead: they omit call legs, and a row may have changed again by the time they are read. Nothing is copied while no
+//! CTI client is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +25,7 @@ pub struct Feed {
     pub(crate) ready: Notify,
 }
 
-/// The result of a log entry, neither scoped nor masked.
+/// The rows changed by one log entry, before access scoping and number masking.
 pub(crate) struct Entry {
     pub(crate) at: TimeMs,
     pub(crate) calls: Vec<Call>,

@@ -1,6 +1,7 @@
-//! Turns the feed into batches, once per audience (the sessions with the same role and scope).
+//! Turns the feed into batches of updates, built once per audience. An audience is the set of sessions with the same
+//! role and access scope.
 //!
-//! An audience that has seen a call also sees it end, even if the call merely leaves its scope.
+//! An audience that has seen a call always sees it end: a call that leaves the audience's scope is reported as ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ pub(crate) struct Hub {
 
 #[derive(Default)]
 struct Inner {
-    /// Neither scoped nor masked.
+    /// All calls and agents, before access scoping and number masking.
     unscoped: View,
     presence: BTreeMap<Extension, Presence>,
     audiences: BTreeMap<AudienceId, Audience>,
@@ -112,7 +113,7 @@ impl Hub {
         inner.audiences.get(&id).map(|audience| read(&audience.view)).unwrap_or_default()
     }
 
-    /// Always false while no client is connected.
+    /// Whether any call is active. Always false while no client is connected, since the feed is stopped then.
     pub(crate) fn has_calls(&self) -> bool {
         !self.inner.lock().unscoped.calls.is_empty()
     }
@@ -269,7 +270,8 @@ impl Audience {
         (count > 0).then_some(update)
     }
 
-    /// User events belong to no queue or client. Their values are masked like call data.
+    /// The user events that this audience may see. They belong to no queue or client, so only unscoped audiences
+    /// receive them. Their values are masked like call data.
     fn user_events(&self, unscoped: &[Vec<(String, String)>]) -> Vec<Vec<(String, String)>> {
         if !self.scope.is_unrestricted() {
             return Vec::new();

@@ -1,7 +1,8 @@
-//! CTI protocols for existing software. They are adapters without call logic: requests go through the REST API's
-//! handlers, and events are derived from the rows that each log entry changes.
+//! AMI and CSTA servers for existing CTI software. Both are adapters without call logic: requests go through the REST
+//! API's handlers, and events are derived from the rows that each Raft log entry changes.
 //!
-//! `feed` copies those rows, `hub` scopes and masks them once per audience, and each `session` reads its audience's batches.
+//! `feed` copies the changed rows. `hub` filters and masks them once for each audience, which is a group of sessions
+//! with the same role and access scope. Each `session` then reads its audience's batches of updates.
 
 pub mod ami;
 mod connection;
@@ -46,9 +47,9 @@ pub(crate) struct Cti {
     handlers: Handlers,
     hub: Hub,
     started: std::time::Instant,
-    /// Connections that have not logged in, by source.
+    /// Quota for connections that have not logged in yet, by source address.
     anonymous: Arc<Quota<IpAddr>>,
-    /// Sessions, by the name of their token.
+    /// Quota for logged-in sessions, by token name.
     sessions: Arc<Quota<String>>,
 }
 

@@ -1,4 +1,5 @@
-//! Polls the audio quality that nodes share outside the log, and publishes each new RTCP report once.
+//! Polls the live audio quality statistics, which nodes exchange outside the Raft log, and publishes each new RTCP
+//! report once.
 
 use std::collections::HashMap;
 

@@ -78,7 +78,7 @@ impl Session {
         self.cti.context.remaining_validity(self.author).ok_or_else(|| io::Error::other(REVOKED))
     }
 
-    /// The live calls in scope. They may be ahead of the batches read so far.
+    /// The live calls in scope. They may be more recent than the last batch that this session has read.
     pub(crate) fn calls(&self) -> Vec<Arc<Call>> {
         self.cti.hub.read(self.audience, |view| view.calls.values().cloned().collect())
     }
@@ -93,7 +93,7 @@ impl Session {
         self.cti.context.principal_for(self.author).ok_or_else(|| unauthorized(REVOKED))
     }
 
-    /// Checks the role and quota as for this REST operation.
+    /// Applies the same role and quota checks as the given REST operation.
     pub(crate) fn authorize(&self, operation: &Operation) -> Result<Principal, ApiError> {
         let principal = self.principal()?;
         self.cti.context.permit(&principal, route(operation), &[])?;

@@ -39,14 +39,14 @@ pub struct Update {
     pub extensions: Vec<(Extension, Presence)>,
     /// The headers of AMI user events.
     pub(crate) user_events: Vec<Vec<(String, String)>>,
-    /// Calls in which an originated party has stopped ringing. Neither scoped nor masked, so only for the originating
-    /// session.
+    /// Calls in which a party dialled by an Originate has stopped ringing. They are neither scoped nor masked, so only
+    /// the originating session may see them.
     pub(crate) originated: Vec<Arc<Call>>,
     /// RTCP reports. They arrive in a separate update, without a log entry or timestamp.
     pub(crate) rtcp: Vec<(Arc<Call>, LegId, Reports)>,
 }
 
-/// A call or agent before and after an entry.
+/// A call or agent before and after a log entry.
 pub struct Change<T> {
     /// `None` if it is new, or has come into scope.
     pub before: Option<Arc<T>>,
@@ -68,7 +68,7 @@ pub struct Call {
     pub queue: Option<QueueName>,
     /// The position in its most recent queue, as of the last row change.
     pub position: u64,
-    /// The first position that this node saw.
+    /// The call's queue position when this node first saw it.
     pub first_position: u64,
     pub queue_length: u64,
     /// The call has ended or left the scope; no further change follows.
@@ -110,7 +110,7 @@ pub struct Agent {
     pub paused: Option<String>,
     /// The queues served, including temporary assignments and excluding those the agent has left.
     pub queues: Vec<QueueName>,
-    /// Per-queue state. It is not scoped: read it only for `queues`.
+    /// Per-queue state. It is not filtered by scope, so read only the entries for the queues listed in `queues`.
     pub memberships: BTreeMap<QueueName, QueueMembership>,
     /// The agent's own wrap-up time, or 0.
     pub wrap_ms: u64,
@@ -177,7 +177,7 @@ impl Call {
         self.legs.iter().filter(|leg| leg.id == id).max_by_key(|leg| leg.is_live())
     }
 
-    /// The final state of a call that has left the scope, or whose end this node skipped.
+    /// Synthesises the final state of a call that has left the scope, or whose end this node did not observe.
     pub(crate) fn ended(&self) -> Self {
         let mut call = Self { is_over: true, queue: None, ..self.clone() };
         for leg in &mut call.legs {
@@ -226,7 +226,7 @@ impl Leg {
             Some(agent) => agent_name(site, agent),
             None => site.extensions.get(party.extension.as_ref()?)?.name.clone(),
         });
-        // A callback inherits the call data, but not the id.
+        // A callback inherits the original call's data, but must not inherit its client-assigned channel id.
         let assigned_id = call.data.variables.get(CHANNEL_ID).filter(|_| {
             let native_legs = call.legs.iter().filter(|other| other.epoch_offset == 0);
             leg.target.is_some() && call.callback.is_none() && native_legs.map(|other| other.id).min() == Some(leg.id)

@@ -28,7 +28,8 @@ pub const IMPORT_BYTES_MAX: usize = 16 << 20;
 /// Delay of a callback scheduled for "now", in ms: long enough for the commit on a busy machine.
 pub const CALL_BACK_NOW_MS: u64 = 2_000;
 
-/// A value confirmed within this many ms counts as just confirmed. Clock skew between nodes is smaller.
+/// A key field that was confirmed within this many ms counts as just confirmed. The window is larger than the clock
+/// skew between nodes.
 pub const JUST_CONFIRMED_MS: u64 = 5_000;
 
 /// Maximum length of a directory or customer search.
@@ -55,7 +56,7 @@ pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout from accept (or the TLS handshake) to the header of the first request.
 pub const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bounded CDR scans behind one call history page; a link continues the search.
+/// Maximum CDR page scans per call history page. If they do not fill the page, a link continues the search.
 pub const HISTORY_SCANS_MAX: usize = 10;
 
 /// Words in a CDR search, each of which is compared with every scanned CDR.
@@ -79,13 +80,13 @@ pub const VIOLATIONS_REPORTED_MAX: usize = 16;
 
 pub const CHAT_TEXT_CHARS: usize = 4_000;
 
-/// A visitor's frame: the longest message, with every character escaped.
+/// Maximum size of a visitor's frame: enough for the longest message with every character escaped.
 pub const CHAT_FRAME_BYTES: usize = 64 << 10;
 
-/// Concurrent downloads of a node's chat visitors. Each holds an attachment in memory.
+/// Concurrent attachment downloads by chat visitors, per node. Each holds an attachment in memory.
 pub const CHAT_DOWNLOADS: usize = 8;
 
-/// A chat visitor's picture: enough for a phone's photo.
+/// Maximum size of a picture from a chat visitor: enough for a smartphone photo.
 pub const CHAT_PICTURE_BYTES: usize = 10 << 20;
 
 /// Uploads per client address and node, which bounds the disk space that one address can take.
@@ -112,7 +113,8 @@ pub const CHAT_REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// How long a visitor can read a closed chat, such as the reply to an offline message.
 pub const CHAT_RESUME_MS: u64 = 7 * 86_400_000;
 
-/// Callback requests per client address and node, so that one visitor cannot quickly use up the daily limit.
+/// Callback requests per hour, for each client address on each node, so that one visitor cannot quickly use up the
+/// daily limit.
 pub const CHAT_CALLBACKS_PER_HOUR: u32 = 3;
 
 pub const EVENT_SUBSCRIBERS_MAX: usize = 256;

@@ -30,7 +30,8 @@ pub async fn commit(context: &NodeContext, command: &Command, deadline: Duration
     idempotency::record_reply(command, reply.as_ref().ok());
     match reply? {
         Reply::Refused(rejection) => Err(ApiError::from_rejection(&rejection)),
-        // This only stops the handler: the client gets the other execution's response.
+        // Another execution holds the idempotency key. This error only stops the handler: the client receives that
+        // execution's response.
         Reply::KeyTaken { .. } => Err(outcome_unknown()),
         reply => Ok(reply),
     }
@@ -87,8 +88,8 @@ pub fn unexpected_reply(reply: &Reply) -> ApiError {
     ApiError::new(code::START, what, "check this node's log")
 }
 
-/// Records the current request in the audit trail when it commits no command of its own. A tick only runs what is
-/// already due.
+/// Records the current request in the audit trail when it commits no command of its own. It commits a `Tick`, which is
+/// harmless because it only runs work that is already due.
 pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
     let result = commit(context, &Command::Tick, limits::COMMIT_DEADLINE).await;
     result.map(drop)

@@ -224,7 +224,7 @@ pub async fn enforce_timeout(request: Request, next: Next) -> Response {
     }
 }
 
-/// Gives axum's plain-text rejections of a query, path or upgrade the API's error format.
+/// Converts axum's plain-text rejections of a query, path or WebSocket upgrade to the API's JSON error format.
 pub async fn rejection_to_json(response: Response) -> Response {
     let status = response.status();
     let media_type = response.headers().get(header::CONTENT_TYPE);

@@ -65,8 +65,9 @@ fn resolve_id(state: &State, scope: &AccessScope, grouping: StatsGrouping, query
         })
         .collect();
     let candidates = || subjects.iter().map(|(id, name)| NameCandidate { id, name: name.as_deref() });
-    // Deleted queues and agents keep their statistics, so that list is exhaustive. Other deleted subjects, and those
-    // outside the principal's scope, appear only in their records.
+    // Deleted queues and agents retain their statistics, so for them `subjects` is complete and an unknown name is an
+    // error. Other deleted subjects, and those outside the principal's scope, may still appear in records without being
+    // listed here.
     let is_exhaustive = scope.is_unrestricted() && matches!(grouping, StatsGrouping::Queue | StatsGrouping::Agent);
     let found = if is_exhaustive {
         NameMatch::resolve(query, candidates())

@@ -23,7 +23,8 @@ pub const DASHBOARD_REFRESH_MIN: Duration = Duration::from_millis(100);
 /// Live lists are refreshed at most this often. It is the console's shortest polling interval.
 pub const LIVE_FRAME: Duration = Duration::from_millis(200);
 
-/// Unchanged rows of a live list are rendered again within this time, the interval of audio quality scores.
+/// Unchanged rows of a live list are rendered again within this time, which matches the interval at which audio quality
+/// is scored.
 pub const LIVE_SWEEP: Duration = Duration::from_secs(5);
 
 /// A live list of up to this many rows is swept completely at every refresh.
@@ -113,8 +114,8 @@ pub const IDEMPOTENCY_GRACE: Duration = Duration::from_millis(500);
 /// How long a response waits to be stored under its idempotency key. Then it is sent anyway.
 pub const IDEMPOTENCY_COMPLETE: Duration = Duration::from_secs(2);
 
-/// How many times a request rereads its key after losing a race to a concurrent retry. After that, its outcome is
-/// unknown.
+/// How many times a request rereads its key after losing a race to a concurrent retry. After that, it reports an
+/// unknown outcome.
 pub const IDEMPOTENCY_ATTEMPTS: usize = 4;
 
 /// How often a node checks whether newly admitted nodes have started.
@@ -132,7 +133,7 @@ pub const ALARM_NAMES_MAX: usize = 100;
 /// Pause reasons listed in the alarm for a queue with no free agent; the rest are counted.
 pub const ALARM_PAUSES_INLINE: usize = 3;
 
-/// Names in the text of an alarm, besides the first.
+/// How many names an alarm's text lists after the first one.
 pub const ALARM_NAMES_INLINE: usize = 5;
 
 /// A customer's contacts shown on the desktop.

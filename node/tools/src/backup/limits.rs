@@ -20,10 +20,12 @@ pub const OBJECT_BYTES_MAX: u64 = 1 << 30;
 /// Running time between base backups, in ms. It bounds the log that a restore replays.
 pub const BASE_INTERVAL_MS: u64 = 86_400_000;
 
-/// The base backup interval while commands are being quarantined. A build with the fix cannot replay past them.
+/// The base backup interval while commands are being quarantined after panics. It is shorter because a build that fixes
+/// the panic cannot replay the log past those commands.
 pub const BASE_AFTER_PANIC_MS: u64 = 3_600_000;
 
-/// Upload intervals between two audits of the archive. Listing a week of segments takes about as many requests.
+/// The number of upload intervals between audits of the archive. Listing a week of segments takes about this many
+/// requests.
 pub const AUDIT_INTERVALS: u32 = 60;
 
 /// How often all recordings are compared with the archive, for lost objects and for copies that have grown.

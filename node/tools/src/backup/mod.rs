@@ -1,14 +1,15 @@
-//! Backups: taken from a running cluster or a stopped node, verified, and restored into a new cluster. For
+//! Takes backups from a running cluster or a stopped node, verifies them, and restores them into a new cluster. For
 //! point-in-time recovery, see [`continuous`].
 //!
 //! A backup is a directory: `rows` with every replicated row as of one log entry, `blobs/` with the site's audio files,
 //! `messages/` with voicemail, the file `attachments`, and `manifest.json`, which is written last. Call recordings are
-//! excluded. The manifest has the hash of every file, and a hash of its own content. The directory contains no key and
-//! no node identity, so its secrets stay encrypted. On request, the decryption key is written to a separate file, to be
-//! stored elsewhere.
+//! excluded by default. The manifest has the hash of every file, and a hash of its own content. The directory contains
+//! no key and no node identity, so its secrets stay encrypted. On request, the decryption key is written to a separate
+//! file, to be stored elsewhere.
 //!
-//! Invariants: a directory with the requested name is complete, because it is renamed last. A backup becomes a node's
-//! data only after every hash has been verified. Later erasures, deletions and do-not-call entries are preserved.
+//! Invariants: a backup is written under a temporary name and renamed last, so a directory with the final name is
+//! complete. A restore verifies every hash before it uses the data. Erasures, deletions and do-not-call entries made
+//! after the backup survive a restore.
 
 pub mod archiver;
 mod attachments;

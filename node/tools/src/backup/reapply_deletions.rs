@@ -1,7 +1,8 @@
-//! Conversations, cases, recordings and voicemail that a user deleted after the restored state. This is how data without
-//! an identifiable subject is erased, so a restore deletes them again.
+//! Reapplies deletions of conversations, cases, recordings and voicemail that users made after the restored state. Such
+//! deletions are how data without an identifiable subject is erased, so a restore must not undo them.
 //!
-//! They are read from the later audit log. A missing row is no evidence: a mistaken retention period also deletes rows.
+//! The deletions are read from the audit log of a later state. A missing row alone does not prove a deliberate
+//! deletion, because a misconfigured retention period also deletes rows.
 
 use std::collections::BTreeMap;
 

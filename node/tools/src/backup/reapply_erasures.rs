@@ -1,7 +1,8 @@
 //! Reapplies erasures made after the restored state, which still contains the erased data subjects.
 //!
 //! The tombstones in a later state identify the subjects in the restored rows, and the new cluster erases them again.
-//! It raises its feature level first, so the requests do not depend on the level of the backup.
+//! The new cluster raises its feature level first, so the erasure requests work whatever the feature level of the
+//! backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,7 +51,7 @@ enum Subject {
     Customer(CustomerId),
     Number(E164),
     Email(String),
-    /// The unlinked rows of a number or address, in one client or in all.
+    /// The rows of a number or address that are not linked to a customer, for one client or (`None`) for all clients.
     Unlinked(String, Option<ClientName>),
 }
 
@@ -64,11 +65,11 @@ pub(crate) struct Search<'a> {
     found: BTreeMap<ErasureId, BTreeSet<Subject>>,
     /// Erased addresses that belong to a customer in the restored rows. They are only erased with that customer.
     owned: BTreeMap<ErasureId, BTreeSet<Subject>>,
-    /// The addresses of each erased customer that the erasure covered in part, or not at all.
+    /// For each erased customer, the addresses that the erasure covered only for some clients, or not at all.
     shared: BTreeMap<(ErasureId, Subject), SharedAddresses>,
     /// Address owners that still exist in the later state, and so are not the erased subject.
     conflicts: BTreeMap<ErasureId, CustomerId>,
-    /// Erasures in the restored rows that count towards the limit.
+    /// The number of pending erasures, which may not exceed `ERASURES`.
     pending: usize,
 }
 
@@ -97,7 +98,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Inspects a restored row. The site comes before the rows that need it, and its newest version last.
+    /// Inspects a restored row. Relies on site rows being visited before the rows that depend on them, with the newest
+    /// site version last.
     pub(crate) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
         self.erasures.first_key_value()?;
         match table {
@@ -126,7 +128,7 @@ impl<'a> Search<'a> {
                 let row = decode_row::<Case>(value).filter(|row| row.content.customer.is_none())?;
                 self.visit_addresses(&row.tenant, row.content.client.as_ref(), &[&row.content.number?.to_string()]);
             }
-            // Undoing an import could restore a version that it overwrote.
+            // Search the history too, because undoing an import could bring back an overwritten version of a customer.
             Table::History => {
                 let VersionContent::Customer(profile) = decode_row::<Version>(value)?.content else {
                     return None;
@@ -141,7 +143,7 @@ impl<'a> Search<'a> {
                 let row: CdrRow = decode_row(value)?;
                 self.visit_addresses(&row.tenant, row.client.as_ref(), &[row.external_number()]);
             }
-            // The restore turns it into a CDR.
+            // The restore turns a call in progress into a CDR.
             Table::Call => {
                 let row: CallRow = decode_row(value)?;
                 self.visit_addresses(&row.tenant, row.client.as_ref(), &[&row.from.number, &row.to]);
@@ -200,8 +202,8 @@ impl<'a> Search<'a> {
         self.found.entry(erasure.id).or_default().insert(customer);
     }
 
-    /// Derives an erasure's scope from its tombstones. Customers who shared an address at that time may be missing from
-    /// the restored rows.
+    /// Derives an erasure's scope from its tombstones, because the customers who shared an address at the time of the
+    /// erasure may be missing from the restored rows.
     fn shared_addresses(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
         let covers = |subject: Subject| {
             self.tombstone(&row.tenant, &subject).is_some_and(|tombstone| erasure.tombstones.contains(&tombstone))
@@ -258,7 +260,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Adds the commands and rows that reapply the erasures. Returns how many need no manual action.
+    /// Adds the commands and rows that reapply the erasures. Returns the number of erasures that need no manual action.
     pub(crate) fn finish(mut self, vault: &Vault, carry_over: &mut CarryOver) -> usize {
         for (tenant, key) in &self.keys {
             carry_over.rows.push((
@@ -281,8 +283,8 @@ impl<'a> Search<'a> {
                 None => None,
             };
             if subjects.is_empty() && blocker.is_none() {
-                // The e-mail connector needs the tombstones to skip this sender. The row gets a new id, because the new
-                // cluster would mint the old one again.
+                // Keep the erasure row even though nothing matched, because the e-mail connector needs its tombstones
+                // to skip this sender. The row gets a new id, because the new cluster would allocate the old one again.
                 let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - offset);
                 let mut row = ErasureRow {
                     id,
@@ -295,12 +297,12 @@ impl<'a> Search<'a> {
                     erased_at: row.erased_at.or(Some(row.requested_at)),
                     ..row.clone()
                 };
-                // The new cluster does not know these objects, and would wait for their deletion forever.
+                // The new cluster does not track these archive objects, and would wait for their deletion forever.
                 let backlog = ManualAction::ArchiveBacklog;
                 if !std::mem::take(&mut row.archive_objects).is_empty() && !row.manual_actions.contains(&backlog) {
                     row.manual_actions.push(backlog);
                 }
-                // Only a purge confirms an erasure.
+                // An unconfirmed erasure stays pending, because only a purge can confirm it.
                 let (table, key) = if row.confirmed_at.is_none() && self.pending < ERASURES {
                     self.pending += 1;
                     (Table::Erasure, id.0.to_be_bytes().to_vec())

@@ -27,7 +27,8 @@ fn parse_name(name: &str) -> Option<TimeMs> {
     Some(TimeMs(at.as_millisecond().try_into().ok()?))
 }
 
-/// Lists the backups in a directory that retains `keep` of them, oldest first.
+/// Lists the backups in a rotation directory, oldest first. `keep` is the rotation limit, which is copied to each
+/// entry.
 pub fn list_retained(dir: &Path, keep: u16) -> Vec<RetainedBackup> {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let mut retained: Vec<RetainedBackup> = entries

@@ -1,5 +1,5 @@
-//! Voicemail and greeting audio in a backup. It is small, and often the only record of a caller's request. Call
-//! recordings are included on request, in the same format.
+//! Voicemail and greeting audio in a backup. It is always included, because it is small and often the only record of a
+//! caller's request. Call recordings are included on request, in the same format.
 //!
 //! The audio stays encrypted with the key in its row. Files have the same layout as on a node: a chunk starts at each
 //! multiple of [`chunk::MAX_BYTES`].

@@ -16,8 +16,8 @@ use tokio::time::sleep;
 use super::api_client::{DemoClient, DemoClientError};
 use super::company::{ANNA, Company};
 
-/// Maximum open cases. Above it, only Anna's complaint is opened, and the oldest cases other than hers are closed.
-/// Overdue cases are closed too.
+/// The limit on open cases. Once it is reached, no new case is opened except the complaint of the quickstart customer
+/// (`ANNA`), and the oldest other cases are closed. Overdue cases are always closed.
 const OPEN_MAX: usize = 20;
 /// Maximum closed cases retained.
 const CLOSED_MAX: usize = 200;
@@ -139,7 +139,7 @@ impl DemoDesk {
     /// The wrap-up of an inbound call from a customer, who may already have an open case.
     fn inbound_wrap_up(&self, customer: &str, open: Option<&Case>, is_full: bool, roll: u32) -> WrapUp {
         match open {
-            // Anna's case is resolved by the promised callback.
+            // Anna's case stays open until the promised callback resolves it.
             Some(_) if customer == ANNA || roll < 40 => {
                 WrapUp { note: Some("Asked for a status update"), ..WrapUp::new("question") }
             }

@@ -1,4 +1,5 @@
-//! The business side of the synthetic history, which the standard reports show: reasons, sales, surveys, cases and leads.
+//! Generates the business data in the synthetic history, for the standard reports: contact reasons, sales, surveys,
+//! cases and leads.
 
 use std::collections::VecDeque;
 
@@ -14,7 +15,8 @@ use strowger_model::time::TimeMs;
 use super::company::{CITIES, Company, PRODUCTS};
 
 const HOUR_MS: u64 = 3_600_000;
-/// Outcomes, repeated to weight them, each with the probability of a repeat call.
+/// Call outcomes, each with the probability that the caller calls again. An outcome is listed several times to make it
+/// more likely.
 const OUTCOMES: [(&str, f64); 8] = [
     ("question", 0.05),
     ("question", 0.05),
@@ -25,7 +27,8 @@ const OUTCOMES: [(&str, f64); 8] = [
     ("appointment", 0.1),
     ("order", 0.02),
 ];
-/// Case type, partner field, partner, and the hours to the deadline and to the slowest resolution.
+/// Each entry is a case type, the field that names the partner, the partner's id, the hours until the deadline, and the
+/// longest resolution time in hours.
 const PARTNERS: [(&str, &str, &str, u64, u64); 7] = [
     ("repair", "station", "S1", 120, 125),
     ("repair", "station", "S2", 120, 145),
@@ -39,11 +42,11 @@ const PARTNERS: [(&str, &str, &str, u64, u64); 7] = [
 const RING_MS: u32 = 7_000;
 const LEADS_PER_DAY: usize = 6;
 
-/// Uses a separate RNG, so that it does not affect the generated traffic.
+/// The business data generator. It has its own RNG, so that it does not affect the generated traffic.
 pub(super) struct Business<'c> {
     company: &'c Company,
     rng: StdRng,
-    /// The callers who will call again, and why.
+    /// The callers who will call again, each with the outcome of their earlier call.
     unresolved: VecDeque<(String, (&'static str, f64))>,
 }
 
@@ -52,10 +55,11 @@ impl<'c> Business<'c> {
         Self { company, rng: StdRng::seed_from_u64(1), unresolved: VecDeque::new() }
     }
 
-    /// Adds a call's details. Most callers are not in the CRM, whose few customers would otherwise call daily.
+    /// Adds the business details to a call. Most callers get a number that is not in the CRM, since its few customers
+    /// would otherwise call every day.
     pub(super) fn add_details(&mut self, call: &mut SyntheticCall) {
         let mut outcome = *self.pick(&OUTCOMES);
-        // A canary assigns its cohorts by number.
+        // Canary calls keep their caller number, because it determines their cohort.
         if call.canary.is_none() {
             if call.is_repeat
                 && let Some(earlier) = self.unresolved.pop_front()
@@ -90,7 +94,7 @@ impl<'c> Business<'c> {
 
     fn add_answered_details(&mut self, call: &SyntheticCall, outcome: &str, details: &mut SyntheticDetails) {
         let product = self.pick(match outcome {
-            // Heat pumps are sold on site.
+            // Heat pumps are sold at an on-site appointment, not by phone.
             "order" => &PRODUCTS[..4],
             "appointment" => &PRODUCTS[4..],
             "repair" | "complaint" => &PRODUCTS[..2],
@@ -109,7 +113,7 @@ impl<'c> Business<'c> {
         }
     }
 
-    /// The cases that were closed on the day that opens at `opens`.
+    /// Generates the cases that were closed on the day with the opening time `opens`.
     pub(super) fn cases(&mut self, opens: TimeMs, calls: &[SyntheticCall]) -> Vec<(CaseContent, TimeMs, TimeMs)> {
         let mut cases = Vec::new();
         for (kind, field, partner, due_h, slowest_h) in PARTNERS {
@@ -143,7 +147,7 @@ impl<'c> Business<'c> {
         cases
     }
 
-    /// The leads that were worked on that day. A few were dropped before any call.
+    /// Generates the leads dialled on the day with the opening time `opens`. A few are dropped without any attempt.
     pub(super) fn leads(&mut self, opens: TimeMs) -> Vec<SyntheticLead> {
         let leads = (0..LEADS_PER_DAY).filter_map(|_| {
             let (mut attempts, mut outcome) = (Vec::new(), None);

@@ -1,5 +1,5 @@
-//! The simulated agents' side of web chat and e-mail. They transfer a conversation to a real agent if one is signed in,
-//! and otherwise answer it.
+//! Simulated agents for web chat and e-mail. They transfer a conversation to a real agent if one is signed in, and
+//! otherwise answer it.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::agent_desktop::DemoDesk;
 
 /// The agents' reaction time.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Rounds between the polls that keep the agents' inboxes connected.
+/// The agents' inboxes are polled once every this many rounds, so that they count as connected.
 const INBOX_ROUNDS: u32 = 15;
 const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yourself, run \
     `strowger user add me --agent a1`, open the link that it prints, and sign in.";

@@ -215,7 +215,7 @@ impl Company {
         }
     }
 
-    /// Adds a customer. Some have no city, so that agents have something to ask.
+    /// Adds a customer. Some have no city or region, so that the agent desktop prompts for a missing field.
     fn add_customer(&mut self, id: &str, name: &str, extra_fields: &[(&str, &str)]) {
         let index = self.customers.len();
         let (city, region, prefix) = CITIES[index % CITIES.len()];
@@ -319,7 +319,7 @@ impl Company {
         self.owned.get(customer).copied().unwrap_or(&PRODUCTS[0])
     }
 
-    /// All records by kind, with referenced kinds first.
+    /// All records by kind, ordered so that each kind is imported before those that link to it.
     fn records(self) -> Vec<(&'static str, Vec<RecordLine>)> {
         let products = PRODUCTS.iter().map(|product| {
             let warranty = product.warranty_months.to_string();

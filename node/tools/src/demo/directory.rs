@@ -16,7 +16,8 @@ use strowger_platform::operator_error::{OperatorError, code};
 
 /// The marker and lock.
 pub(super) const MARKER: &str = "demo.lock";
-/// Top-level files, excluding the marker and the site's attachments. The last one is written by the CLI.
+/// The demo's top-level files, excluding the marker and the site's attachments. `admin.token.nodes` is written by the
+/// CLI.
 pub(super) const FILES: [&str; 4] = ["phones.csv", "admin.token", "site.toml", "admin.token.nodes"];
 /// A cluster has at most five voters.
 pub(super) const NODES_MAX: u8 = 5;

@@ -19,7 +19,7 @@ const INBOX: [(&str, &str, &str); 3] = [
     ("Wang Wei <wang.wei@example.org>", "Invoice copy", "Please resend the invoice for my last order."),
     ("Karl Winter <karl.winter@example.org>", "Heat pump quote", "Which model do you recommend for a terraced house?"),
 ];
-/// Per server; further connections are closed.
+/// Maximum concurrent connections per server. Further connections are closed.
 const CONNECTIONS_MAX: usize = 32;
 /// A mail connection is closed after this much input, which exceeds the largest e-mail.
 const SESSION_BYTES_MAX: u64 = 64 << 20;
@@ -65,7 +65,7 @@ impl Server {
                 let reply = move |line: &str| smtp_reply(line, &mut in_data).to_owned();
                 serve_lines(stream, "220 demo.invalid ESMTP\r\n", reply).await
             }
-            // Write-back ignores the response body.
+            // Every request gets the customer list, since CRM write-back ignores the response body.
             Self::Crm => respond_http(stream, "200 OK", CUSTOMERS).await,
         }
     }
@@ -111,7 +111,8 @@ fn smtp_reply(line: &str, in_data: &mut bool) -> &'static str {
     }
 }
 
-/// Listings ignore ranges and flags: the connector's cursor skips imported messages.
+/// Answers one IMAP command. Searches and listings ignore ranges and flags and return every message, because the
+/// connector's cursor skips those already imported.
 fn imap_reply(line: &str) -> String {
     let (tag, command) = line.split_once(' ').unwrap_or((line, ""));
     let tokens: Vec<&str> = command.split(' ').collect();

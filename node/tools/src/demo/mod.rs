@@ -12,11 +12,11 @@
 //! | `site` | the sample site or a custom one |
 //! | `company` | sample customers, with purchases and repairs |
 //! | `history`, `reviews` | synthetic calls, shifts, transcripts and scores of past weeks |
-//! | `traffic`, `line`, `tone` | simulated SIP phones |
+//! | `traffic`, `sip_phone`, `tone_sender` | simulated SIP phones |
 //! | `pstn` | simulated inbound and outbound customer calls |
-//! | `desk` | simulated agent desktops: outcomes and cases |
-//! | `chat` | the same agents in web chat and e-mail |
-//! | `operations` | users, an outage, a callback, a fax, an erasure and failed deliveries |
+//! | `agent_desktop` | simulated agent desktops: outcomes and cases |
+//! | `chat` | simulated agents for web chat and e-mail |
+//! | `operations` | sample users, an outage, a callback, a fax, an erasure and failed deliveries |
 //! | `mock_servers` | mock IMAP, SMTP and CRM servers |
 //! | `output` | terminal output and the console |
 

@@ -109,7 +109,7 @@ impl Nodes {
             }
         }
         for (_, child) in &mut self.children {
-            // Kills any child that is no longer in a PID file. The others have already exited.
+            // Kill any child that a PID file no longer names. The other children have already exited.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -20,7 +20,7 @@ const WEEK_S: u64 = 7 * 86_400;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the rejected e-mail stays listed, with its alarm.
 const REJECTED_EMAIL_LIFETIME: Duration = Duration::from_secs(900);
-/// This user's existence shows that an earlier run has seeded the data.
+/// If this user exists, an earlier run has already seeded the data.
 const SUPERVISOR: &str = "sabine";
 
 /// Seeds the data on the first start, then serves the webhook indefinitely.
@@ -34,7 +34,8 @@ pub(super) async fn run(api: DemoClient) {
         }
     };
     let seeding = async {
-        // The console may own the terminal by now, and the user may have killed this node.
+        // Log the error instead of printing it: the console may be using the terminal by now, and the user may have
+        // killed this node.
         if is_new && let Err(error) = seed(&api).await {
             tracing::debug!(%error, "cannot seed the operational data");
         }
@@ -43,7 +44,7 @@ pub(super) async fn run(api: DemoClient) {
 }
 
 async fn dismiss_rejected_email(api: &DemoClient) {
-    // Repeats, because this node may be down.
+    // Keep trying, because this node may be down during any one attempt.
     loop {
         sleep(REJECTED_EMAIL_LIFETIME).await;
         let problems: Vec<MessageProblem> =
@@ -58,7 +59,7 @@ async fn dismiss_rejected_email(api: &DemoClient) {
     }
 }
 
-/// Errors are only logged, since the site may lack the e-mail account or the fax line.
+/// Sends a sample e-mail and a fax. Errors are only logged, since the site may lack the e-mail account or the fax line.
 async fn send_messages(api: &DemoClient) {
     let email = json!({
         "account": "email:service",
@@ -78,7 +79,7 @@ async fn send_messages(api: &DemoClient) {
 }
 
 async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
-    // A text announcement would need a TTS engine.
+    // The outage notice is an audio file, because a text would need a TTS engine.
     let audio = STANDARD.encode(include_bytes!("../../../demo/hello.wav"));
     let notice = json!({ "name": "hello.wav", "base64": audio });
     for (operation, body) in [
@@ -108,7 +109,8 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     }
 }
 
-/// A rejected delivery becomes a failed job, whose retry succeeds.
+/// Receives webhook deliveries. If `rejects_next` is set, rejects the first one, so that the demo has a failed job that
+/// can be retried successfully.
 async fn receive_webhook(listener: TcpListener, mut rejects_next: bool) {
     while let Ok((stream, _)) = listener.accept().await {
         let status = if std::mem::take(&mut rejects_next) { "422 Unprocessable Content" } else { "200 OK" };

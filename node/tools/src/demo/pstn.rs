@@ -1,7 +1,7 @@
 //! The simulated PSTN: customers who call the company and receive its calls. To the PBX, they are all at the far end of
 //! one trunk.
 //!
-//! All calls share one address. Each call has its own line, and only a few run concurrently.
+//! All calls share one IP address. Each call has its own `Line`, and only a few run concurrently.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Range;
@@ -35,13 +35,13 @@ const BUSY_ONE_IN: u32 = 6;
 const PAUSE: Range<u64> = 10_000..50_000;
 
 const VOICEMAIL: &str = "4099";
-/// Abandons a call and is then always busy, so that a callback stays pending.
+/// A caller who abandons a call and is busy from then on, so that their callback stays pending.
 pub(super) const BUSY_CALLER: &str = "+493023125252";
-/// Abandons a call before `BUSY_CALLER` does, and is then erased.
+/// A caller who abandons a call before `BUSY_CALLER` does, and whose data is then erased.
 pub(super) const ERASED_CALLER: &str = "+493023125253";
 /// The DID of the sample's fax line.
 const FAX_DID: &str = "+493023125009";
-/// Forwards to `FAX_DID`, which the line cannot dial directly.
+/// An external number that forwards to `FAX_DID`, because the fax line cannot dial its own DID directly.
 pub(super) const FAX_LOOPBACK: &str = "+493023125254";
 
 #[derive(Debug)]

@@ -28,7 +28,7 @@ const WAV_HEADER: usize = 58;
 const SILENCE: u8 = 0xd5;
 const STEREO_BYTES_PER_MS: u64 = 16;
 
-/// The conversation of every recorded call.
+/// The audio and transcript that all synthetic recordings share.
 pub(super) struct Dialogue {
     /// Both channels interleaved, in base64.
     pub audio: String,
@@ -63,7 +63,8 @@ impl Dialogue {
     }
 }
 
-/// Scores a sample of a day's calls. The recorded ones show a dispute, a calibration and a pending review.
+/// Adds quality reviews to a sample of a day's calls. The recorded calls demonstrate a disputed score, a calibration
+/// and a pending review.
 pub(super) fn add_reviews(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
     let mut recorded = 0;
     for call in calls.iter_mut().filter(|call| call.agent.is_some() && call.canary.is_none() && call.details.is_none())

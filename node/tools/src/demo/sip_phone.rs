@@ -24,7 +24,7 @@ const INVITE_TIMEOUT: Duration = Duration::from_secs(5);
 const RING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait for the call to end after sending BYE.
 const BYE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Ends a hairpinned call whose BYE was lost.
+/// The maximum duration of a hairpinned call, in case its BYE is lost.
 const HAIRPIN_MAX: Duration = Duration::from_secs(7_200);
 const EXPIRES_S: u32 = 120;
 /// The port of every phone. It is fixed, so that the contact stays the same after a restart.
@@ -71,13 +71,13 @@ impl Line {
         Ok(Self { spec, server: 0, phone, invites, tone })
     }
 
-    /// Creates a line for one call on a phone that handles several concurrently. `spec` identifies the caller, and its
-    /// first server is used.
+    /// Creates a line for a single call on a shared phone that handles several calls at once. `spec` gives the caller's
+    /// identity, and its first server is used.
     pub(super) async fn from_phone(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
         let tone = ToneSender::open(spec.ip, spec.hz).await?;
         let server = spec.servers.first().copied();
         let server = server.unwrap_or_else(|| phone.flow().remote);
-        // Incoming calls are delivered to the phone's own receiver.
+        // This line never receives an INVITE: incoming calls go to the shared phone's receiver.
         let (_, invites) = mpsc::channel(1);
         Ok(Self { phone: phone.for_user(&spec.extension, server), spec, server: 0, invites, tone })
     }
@@ -246,7 +246,7 @@ impl Line {
         let Some(offer) = offer else {
             let local_offer = sdp::offer(media);
             media.previous = Some(local_offer.clone());
-            // If the leg has ended, its next event reports that.
+            // The error can be ignored: if the leg has ended, its next event reports that.
             let _ = leg.accept_reinvite(Some(local_offer));
             return;
         };
@@ -288,7 +288,7 @@ pub(super) async fn hairpin(phone: &Phone, invite: IncomingInvite, number: &str)
         let deadline = Instant::now() + HAIRPIN_MAX;
         while let Ok(Some((_, event))) = timeout_at(deadline, events.recv()).await {
             match event {
-                // If a leg has ended, its next event reports that.
+                // Errors can be ignored: if a leg has ended, its next event reports that.
                 LegEvent::Answered { sdp: Some(sdp), .. } => {
                     let _ = outbound.ack(None);
                     let _ = inbound.answer(sdp);

@@ -45,7 +45,7 @@ const SAMPLE_AUDIO: [(&str, &[u8]); 11] = [
 ];
 
 const SAMPLE_FAQ: (&str, &[u8]) = ("faq.csv", include_bytes!("../../../demo/faq.csv"));
-/// Used only with the demo's own servers, so it protects nothing.
+/// A sample webhook secret. It is only used with the demo's own mock servers, so it need not be confidential.
 const SAMPLE_SECRET: (&str, &[u8]) = ("shop.secret", b"demo-webhook-secret-for-loopback-use-only");
 
 /// A validated site with its attachments.
@@ -63,7 +63,8 @@ impl DemoSite {
         Self::with_sample_files(SAMPLE.to_owned())
     }
 
-    /// The sample with e-mail and an external CRM. Fax is optional, since a line without its packages raises an alarm.
+    /// The sample site with e-mail and an external CRM. Fax is optional, because a fax line raises an alarm if the fax
+    /// software is not installed.
     pub(super) fn sample_with_integrations(has_fax: bool) -> Result<Self, OperatorError> {
         Self::with_sample_files([SAMPLE, INTEGRATIONS, if has_fax { FAX } else { "" }].concat())
     }

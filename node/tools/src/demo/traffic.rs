@@ -1,9 +1,9 @@
 //! The simulated phones that generate the demo's traffic: some act as agents, and the others call the queue and each
 //! other. With the sample site, external customers call the queue instead.
 //!
-//! They are ordinary SIP phones with their own IP addresses, and know only the cluster's service addresses. There are
-//! at most ten, each with one call at a time and pauses in between, plus five calling customers, so they use a fraction
-//! of one core.
+//! They are ordinary SIP phones with their own IP addresses, and know only the cluster's service addresses. The load is
+//! a fraction of one core: at most ten phones and five external callers, each with one call at a time and pauses in
+//! between.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -34,10 +34,10 @@ const FIRST_HOST: u8 = 111;
 const TONES: [u16; 10] = [262, 294, 330, 392, 440, 523, 587, 659, 784, 880];
 /// Delay between phone starts, so that they do not all register at once.
 const STAGGER: Duration = Duration::from_millis(250);
-/// Well below the registration expiry.
+/// How often a phone re-registers. It is well below the registration expiry.
 const REGISTER_INTERVAL: Duration = Duration::from_secs(45);
 const REGISTER_RETRY_DELAY: Duration = Duration::from_secs(2);
-/// An agent without a call for this long signs in again: an operator may have paused it.
+/// An agent that gets no call for this long signs in and goes Ready again, in case an operator has paused it.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// Timeout for a feature code call, including its confirmation tone.
 const FEATURE_CODE_TIMEOUT: Duration = Duration::from_secs(5);

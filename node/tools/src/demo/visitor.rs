@@ -9,7 +9,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 /// Lets the first callers reach the agents before any chat does.
 const START_DELAY: Duration = Duration::from_secs(15);
-/// A chat blocks its agent from calls, so chats are short and infrequent.
+/// An agent in a chat gets no calls, so chats are short and infrequent.
 const CHAT_DURATION: Duration = Duration::from_secs(45);
 const PAUSE: Duration = Duration::from_secs(90);
 const QUESTIONS: [(&str, &str); 3] = [
@@ -18,7 +18,7 @@ const QUESTIONS: [(&str, &str); 3] = [
     ("Jonas Keller", "When will I get the refund for my return?"),
 ];
 
-/// Chats with the nodes at these base URLs in turn, indefinitely.
+/// Starts chats indefinitely, cycling through the nodes at these base URLs.
 pub(super) async fn run(nodes: Vec<String>) {
     sleep(START_DELAY).await;
     for (node, question) in nodes.iter().cycle().zip(QUESTIONS.into_iter().cycle()) {

@@ -141,8 +141,8 @@ fn write_config(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, O
     Ok(config)
 }
 
-/// Renders a new node file at `path`. The packaged one keeps its data and log under `/var`; any other keeps them next
-/// to the file.
+/// Renders a new node file for `path`. For the packaged service, data and log go under `/var`; otherwise they go next
+/// to the node file.
 fn render(path: &Path, address: IpAddr, data: Option<PathBuf>) -> String {
     let (default_data, log) = if path == Path::new(NodeConfig::SERVICE_FILE) {
         (NodeConfig::SERVICE_DATA, SERVICE_LOG)

@@ -1,8 +1,8 @@
-//! The operator-facing side of `strowgerd init` and `strowgerd join`: they write the node file if it is missing, run
-//! preflight checks, and print the next command. `strowgerd move` edits the node file.
+//! The `strowgerd init` and `strowgerd join` commands, which write the node file if it is missing, run preflight
+//! checks, and print the command to run next. `strowgerd move` edits the node file.
 //!
-//! [`strowger_platform::bootstrap`] creates the identity. A failed command leaves no new node file behind. Standard
-//! output has one machine-readable line; the rest goes to standard error.
+//! The node's identity is created by [`strowger_platform::bootstrap`]. A failed command leaves no new node file behind.
+//! Standard output has one machine-readable line; the rest goes to standard error.
 
 mod checks;
 mod file;
@@ -21,7 +21,7 @@ use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::OperatorError;
 
 const UNIT: &str = "/usr/lib/systemd/system/strowgerd.service";
-/// Exists where systemd runs (sd_booted(3)).
+/// This directory exists if the host runs systemd; see sd_booted(3).
 const SYSTEMD: &str = "/run/systemd/system";
 
 /// The options of both commands.

@@ -1,5 +1,6 @@
-//! `strowgerd move`: readdresses a cluster whose hosts have all changed IP address at once. Each node knows only its
-//! peers' old addresses, so it reads the new ones from its node file. The same command is run on every host.
+//! `strowgerd move`: readdresses a cluster whose hosts have all changed IP address at once. A node knows its peers only
+//! by their old addresses, so this command writes an old-to-new address map into its node file. Run the same command on
+//! every host.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -44,7 +45,8 @@ fn address_map(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, O
 /// This node's new address; `None` if the map does not cover this host.
 fn new_address(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> Option<IpAddr> {
     let current = before.listen.address;
-    // A previous run set a wrong address, which may be another host's correct one.
+    // If a previous run set a wrong address, look this node up by its original one. The wrong address may be another
+    // host's correct one.
     let corrected = || {
         let mut earlier = before.moved.iter().filter(|(_, new)| **new == current);
         earlier.find_map(|(old, _)| moved.get(old))
@@ -55,8 +57,8 @@ fn new_address(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> Option<
     new.copied()
 }
 
-/// Merges these pairs with those of earlier runs. Peers know a host by the address at which they last reached it, which
-/// may predate a wrong address that is now being corrected.
+/// Merges the new address pairs with those of earlier runs. The earlier pairs are still needed when correcting a wrong
+/// address, because peers may only know the host's original one.
 fn merge_with_earlier(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> BTreeMap<IpAddr, IpAddr> {
     let newest = |new: &IpAddr| moved.get(new).copied().unwrap_or(*new);
     let earlier = before.moved.iter().map(|(old, new)| (*old, newest(new)));
@@ -175,7 +177,7 @@ mod tests {
         }
     }
 
-    /// Peers still know this host by its original address, whatever was mistyped.
+    /// Peers still know this host by its original address, so that mapping must survive a mistyped new address.
     #[test]
     fn correcting_a_mistyped_address_keeps_the_original_mapping() {
         let dir = tempfile::tempdir().expect("temp dir");

@@ -1,8 +1,8 @@
-//! Per-call lookups, indexed once per site version: which of the site's numbers was dialled, and which static devices
-//! are at an address.
+//! Indexes for two per-call lookups: which of the site's numbers was dialled, and which static devices are at an IP
+//! address. They are built once per site version.
 //!
 //! A site configures each number in one format, but users and carriers dial it in many. The state machine only compares
-//! strings, so commands are proposed with the number as configured.
+//! strings, so a dialled number is converted to its configured form before the command is proposed.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -191,8 +191,8 @@ fn is_exact_match(site: &Site, text: &str) -> bool {
         || FeatureCode::for_site(site, text).is_some()
 }
 
-/// The dialled number in E.164 format, if the caller dialled an external number directly. The target of a site number
-/// is not the caller's choice.
+/// The dialled number in E.164 format, if the caller dialled an external number directly. `None` if a site number
+/// forwards to an external one, because the caller did not choose that destination.
 pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
     // Business hours are irrelevant: only site numbers have them.
     match route(site, |_| true, from, dialled) {
@@ -211,8 +211,8 @@ pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
     }
 }
 
-/// The external numbers of the calling extension, used to look up a customer there: the extension itself if it is a
-/// full number, its configured caller ID, and the numbers that trunks derive from it.
+/// The external numbers of the calling extension, used to find the caller's customer record: the extension itself if it
+/// is a full number, its configured caller ID, and the numbers that trunks derive from it.
 pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
     let Some(extension) = &from.extension else {
         return Vec::new();

@@ -9,8 +9,8 @@ use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
-/// Maximum length of a local number, which needs the area code, in a country that is not in [`countries`] or always
-/// dials area codes. Mobile numbers have no area code and are longer.
+/// Maximum length of a local number, that is, one dialled without its area code. It applies if [`countries`] has no
+/// local length for the country. Mobile numbers are longer, and must not get an area code.
 const LOCAL_DIGITS_MAX: usize = 8;
 
 /// Anything shorter is an extension or a service number such as 110.
@@ -192,9 +192,10 @@ fn external_e164(numbering: &Numbering, digits: &str) -> Option<E164> {
     is_external.then(|| own_number(numbering, digits)).flatten()
 }
 
-/// True if the digits start with a bare country code. Where national numbers need a trunk prefix, unprefixed digits
-/// that are too long for a local number must start with the country code. One-digit country codes are the exception,
-/// since area codes may start with the same digit.
+/// True if the digits start with the country code, without `+` or an international prefix. In a country with a trunk
+/// prefix, unprefixed digits that are too long for a local number must be such a number. That rule does not hold for
+/// one-digit country codes, since area codes may start with the same digit. In all other cases, the digits must be too
+/// long for a national number.
 fn starts_with_country_code(numbering: &Numbering, digits: &str) -> bool {
     let Numbering { country, trunk_prefix, .. } = numbering;
     let is_unambiguous = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;

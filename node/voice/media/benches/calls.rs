@@ -249,7 +249,8 @@ fn measure_engine(case: &Case, payloads: &Payloads, calls: u64, duration: Durati
     (result, refused)
 }
 
-/// Opens one leg per codec, and adds its phone to `lines`. A lone leg is an IVR caller, who sends DTMF.
+/// Opens one leg per codec, and adds its phone's RTP stream to `lines`. With a single codec, the leg is an IVR caller
+/// and sends DTMF.
 fn open_legs(
     engine: &Engine,
     phones: &Phones,

@@ -10,7 +10,7 @@ pub use strowger_types::amd::{AmdPhase, AmdResult};
 
 /// Samples in a frame. All durations below are in frames of 20 ms.
 pub(crate) const FRAME_SAMPLES: usize = 160;
-/// Shorter sounds are clicks.
+/// The minimum length of a word. Shorter sounds are treated as clicks.
 const MIN_WORD_FRAMES: usize = 3;
 /// The pause after a person's greeting: 0.7 s.
 const PAUSE: usize = 35;
@@ -26,7 +26,7 @@ const GREETING_END: usize = 125;
 const HISTORY: usize = 2 * TIMEOUT + MIN_WORD_FRAMES;
 /// The RMS level below which nothing is speech: −50 dBov.
 const SPEECH_LEVEL: f32 = 100.0;
-/// Lower levels are an idle channel, and say nothing about the background noise.
+/// Frames below this RMS level count as an idle channel, and are excluded from the background noise estimate.
 const IDLE_LEVEL: f32 = 16.0;
 
 /// The detector for one phase of one call. It takes linear audio at 8 kHz.
@@ -115,8 +115,8 @@ impl AmdDetector {
     }
 }
 
-/// The frequency of a frame that is a sine wave, which satisfies `x[n-1] + x[n+1] = 2 cos(ω) x[n]`. Below 700 Hz, a
-/// sustained vowel would pass too.
+/// Returns the frequency if the frame is a pure sine wave, which satisfies `x[n-1] + x[n+1] = 2 cos(ω) x[n]`.
+/// Frequencies below 700 Hz are rejected, because a sustained vowel would pass the test too.
 fn pure_tone(frame: &[f32]) -> Option<f32> {
     let (mut centre, mut cross, mut sides) = (0.0_f32, 0.0_f32, 0.0_f32);
     for window in frame.windows(3) {

@@ -32,7 +32,8 @@ impl Clip {
         Self::from_named_file("", bytes)
     }
 
-    /// Like [`Clip::from_file`], plus Asterisk's headerless formats by the extension of `name`.
+    /// Like [`Clip::from_file`], but also decodes Asterisk's headerless formats, which are identified by the file
+    /// extension of `name`.
     pub fn from_named_file(name: &str, bytes: &[u8]) -> Result<Self, ClipError> {
         decode::read(name, bytes).map(Self::from_pcm)
     }

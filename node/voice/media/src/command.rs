@@ -65,8 +65,9 @@ thread_local! {
     static IS_BATCHING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `work` without waking a worker for each bridge and recording that it starts: every wake-up preempts the caller.
-/// They still apply to the next packet. Call [`crate::Engine::wake_workers`] after the last batch.
+/// Runs `work` without waking a worker for each bridge or recording command that it sends, since every wake-up preempts
+/// the calling thread. The commands still take effect before the worker's next packet. Call
+/// [`crate::Engine::wake_workers`] after the last batch.
 pub fn batch_commands<T>(work: impl FnOnce() -> T) -> T {
     struct Restore(bool);
     impl Drop for Restore {
@@ -79,9 +80,10 @@ pub fn batch_commands<T>(work: impl FnOnce() -> T) -> T {
 }
 
 impl Command {
-    /// True if a worker that has legs need not be woken for this command, because the delay is inaudible. A worker
-    /// drains its commands before it reads or sends a packet, and at least once per housekeeping pass; a new leg's
-    /// audio starts with a command that does wake it. Does not apply while the kernel relays packets for the worker.
+    /// True if this command can be queued without waking a worker that already has legs. The delay is inaudible: a
+    /// worker drains its commands before it reads or sends a packet, and at least once per housekeeping pass. A new
+    /// leg's audio always starts with a command that does wake the worker. Commands are not deferred while the kernel
+    /// relays packets for the worker.
     pub(crate) fn is_deferrable(&self) -> bool {
         match self {
             Self::Adopt(_)

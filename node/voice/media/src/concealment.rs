@@ -13,7 +13,8 @@ use crate::ring::AudioRing;
 const QUIET_PEAK: u16 = 400;
 /// Fade-in after a discontinuity (4 ms).
 pub(crate) const FADE_IN: i64 = 32;
-/// Length of the concealment after the last packet (40 ms), and of its initial unfaded part.
+/// `TAIL` is the length of the concealment after the last packet (40 ms). Its first `TAIL_FULL` samples play at full
+/// volume.
 const TAIL: i64 = 320;
 const TAIL_FULL: i64 = 80;
 /// Comfort noise is generated this far ahead (100 ms) and topped up every 50 ms.

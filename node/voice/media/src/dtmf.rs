@@ -29,7 +29,8 @@ pub(crate) struct DigitSender {
 struct OutboundDigit {
     digit: Digit,
     total: u32,
-    /// The duration reported so far, and the samples since the digit started.
+    /// `duration` is the digit's length as reported so far. `span` also counts the repeated end packets. Both are in
+    /// samples.
     duration: u32,
     span: u32,
     end_packets_sent: u8,

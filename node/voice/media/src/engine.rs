@@ -1,8 +1,9 @@
-//! The engine handle used by signalling: leg commands, and the directory that maps legs to workers.
+//! The RTP engine's public handle, used by signalling. It sends leg commands to the workers, and keeps the directory
+//! that maps legs to workers.
 //!
-//! Methods return immediately, except three cases that wait for a worker round (one to five milliseconds): `stats`, a
-//! `bridge` that must move a leg to another worker, and state-changing commands while the worker's queue is full. The
-//! directory lock orders commands; workers never take it.
+//! Methods return immediately, except in three cases, which wait for one iteration of a worker's loop (one to five
+//! milliseconds): `stats`, a `bridge` that must move a leg to another worker, and state-changing commands while the
+//! worker's queue is full. The directory lock orders commands; workers never take it.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -168,9 +169,9 @@ impl Engine {
         self.inner.stop();
     }
 
-    /// Sets whether other nodes may have taken over this node's calls without its knowledge. Audio continues, except to
-    /// far ends that have stopped sending to this node: they have probably moved to the new owner and would receive
-    /// both streams.
+    /// Sets whether other nodes may have taken over this node's calls without its knowledge. While set, this node stops
+    /// sending audio to far ends that have stopped sending to it: they have probably moved to the new owner and would
+    /// receive two streams. Other audio continues.
     pub fn set_ownership_uncertain(&self, ownership_uncertain: bool) {
         self.inner.ownership_uncertain.store(ownership_uncertain, Ordering::Relaxed);
     }
@@ -226,7 +227,7 @@ impl Engine {
         self.inner.pool.partition(addresses);
     }
 
-    /// The partition at `index` out of `count`; `None` if it would be empty.
+    /// The port range of partition `index` out of `count`; `None` if it would be empty.
     pub fn port_partition(&self, index: usize, count: usize) -> Option<RangeInclusive<u16>> {
         self.inner.pool.port_partition(index, count)
     }
@@ -306,8 +307,8 @@ impl Engine {
         self.inner.send_blocking(target, Command::Bridge(a, b))
     }
 
-    /// Sends a leg the mix of other legs' inbound audio, for conferences, monitoring and whisper. It replaces a bridge
-    /// or mix in this direction only: a bridged peer still receives this leg's audio.
+    /// Sends a leg the mix of other legs' inbound audio, for conferences, monitoring and whisper. The mix replaces only
+    /// what this leg receives: a bridged peer still receives this leg's audio.
     ///
     /// Closed sources and the leg itself are skipped, so every conference member can be given the same list. A mix
     /// without sources is silence. Frames follow the leg's own packet time. Playback and outbound DTMF pre-empt the
@@ -331,8 +332,8 @@ impl Engine {
         self.inner.send_blocking(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
-    /// The audio rings of these legs, one list per stream channel. A ring is filled for as long as it is held. Closed
-    /// legs are skipped.
+    /// The audio ring buffers of these legs, one list per stream channel. A worker keeps filling a ring for as long as
+    /// a reference to it is held. Closed legs are skipped.
     pub(crate) fn rings(&self, [first, second]: [&[LegKey]; 2]) -> Result<[Vec<Arc<AudioRing>>; 2], MediaError> {
         let mut directory = self.inner.directory.lock();
         let first = first.iter().copied();
@@ -399,7 +400,7 @@ impl Engine {
 
     /// Sets when the bridged peer receives local ringback instead of this leg's audio.
     pub fn set_ringback(&self, leg: LegKey, mode: Ringback) -> Result<(), MediaError> {
-        // Rendered once, outside the workers.
+        // Render and cache the tone here, so that no worker has to.
         if let Some(tone) = mode.tone() {
             tone.clip();
         }
@@ -418,9 +419,9 @@ impl Engine {
         self.inner.send(entry.worker, Command::SendDigit(leg, digit, ms))
     }
 
-    /// Sets whether the far end may dial in-call feature codes. If so, a `*` that comes first or after a pause, and the
-    /// digits that follow it without a pause, are withheld from the bridged peer and only reported
-    /// ([`Event::HeldDigit`](crate::Event::HeldDigit)). The caller must forward them if they do not form a code.
+    /// Sets whether the far end may dial in-call feature codes. If so, a digit sequence that starts with `*` is
+    /// withheld from the bridged peer and only reported ([`Event::HeldDigit`](crate::Event::HeldDigit)); a pause ends
+    /// the sequence. The caller of this method must forward digits that do not form a code.
     pub fn intercept_feature_codes(&self, leg: LegKey, enabled: bool) -> Result<(), MediaError> {
         self.command_blocking(leg, Command::FeatureCodes(leg, enabled))
     }
@@ -479,7 +480,7 @@ impl Engine {
         loads.max().unwrap_or(0)
     }
 
-    /// True if another such call leaves enough CPU for the established ones.
+    /// True if the workers can take another call with this workload without starving established calls of CPU.
     pub fn has_capacity(&self, work: MediaWorkload) -> bool {
         let now = self.inner.start.unwrap_or_else(Instant::now);
         let reserved = self.inner.reservations.lock().percent(self.inner.workers.len(), now);
@@ -525,7 +526,8 @@ impl Directory {
         self.legs.get_mut(&leg).ok_or(MediaError::UnknownLeg(leg))
     }
 
-    /// Picks the worker for a new leg: by call, or else the least loaded.
+    /// Picks the worker for a new leg. Legs of the same call hash to the same worker; a leg without a call goes to the
+    /// least loaded one.
     fn select_worker(&self, NewLeg { key: leg, call }: NewLeg) -> Result<usize, OpenError> {
         if self.stopped {
             return Err(OpenError::Stopped);
@@ -595,8 +597,8 @@ impl Inner {
                 continue;
             }
             entry.audio = Arc::downgrade(&ring);
-            // Sent even if the source already has a buffer for this ring, because its worker may be dropping that as
-            // unused right now. Otherwise the existing buffer is kept.
+            // Send the command even if the source already has a jitter buffer for this ring: its worker may be about to
+            // drop that buffer as unused. If the buffer still exists, the worker keeps it.
             let jitter = Box::new(JitterBuffer::new(Arc::clone(&ring)));
             self.send_blocking(entry.worker, Command::BufferAudio(source, jitter))?;
             rings.push(ring);
@@ -643,7 +645,8 @@ impl Inner {
         Ok(())
     }
 
-    /// Blocks while the queue is full. For commands that change or close a leg, which callers do not retry.
+    /// Sends a command, blocking while the queue is full. Used for commands that change or close a leg, because callers
+    /// do not retry those.
     fn send_blocking(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
         // If the queue is full, the worker has already been woken.

@@ -38,7 +38,8 @@ pub enum Event {
         digit: Digit,
         duration_ms: u32,
     },
-    /// An in-band digit from an unbridged leg that uses another DTMF transport, where a duplicate may still arrive.
+    /// An in-band digit from an unbridged leg that negotiated another DTMF transport. The same digit may still arrive
+    /// over that transport.
     InbandDigit {
         leg: LegKey,
         digit: Digit,

@@ -139,7 +139,7 @@ mod tests {
     fn every_byte_round_trips() {
         for byte in 0..=255u8 {
             assert_eq!(encode(Law::A, decode(Law::A, byte)), byte);
-            // µ-law has two zeros; the negative one comes back as the positive one.
+            // µ-law has two codes for zero; negative zero is re-encoded as positive zero.
             let expected = if byte == 0x7f { 0xff } else { byte };
             assert_eq!(encode(Law::Mu, decode(Law::Mu, byte)), expected);
         }
@@ -164,7 +164,7 @@ mod tests {
         for law in [Law::Mu, Law::A] {
             for sample in (i16::MIN..=i16::MAX).step_by(7) {
                 let error = (i32::from(decode(law, encode(law, sample))) - i32::from(sample)).abs();
-                // Half a step of the segment, plus the clipped top.
+                // Allow half a quantisation step, plus a margin for clipping at full scale.
                 let allowed = (i32::from(sample).abs() / 32).max(8) + 16;
                 assert!(error <= allowed, "{law:?} {sample} is off by {error}");
             }

@@ -224,7 +224,7 @@ impl Band {
         self.prediction = saturate(pole_prediction + self.zero_prediction);
     }
 
-    /// Updates the zero predictor and returns its estimate. Differences stay below 2^14 and the leak bounds the
+    /// Updates the zero predictor and returns its estimate. Differences stay below 2^14 and the leakage term bounds the
     /// weights, so only the sum can saturate.
     fn update_zeros(&mut self, difference: i16) -> i32 {
         let increment = difference.signum() * 128;
@@ -322,7 +322,7 @@ mod tests {
         for (n, pair) in samples.chunks_exact(2).enumerate() {
             let byte = encoder.encode([pair[0], pair[1]]);
             let expected = first.decode(byte);
-            // It misses the first 500 ms and has 200 ms to converge.
+            // The late decoder misses the first 500 ms and has 200 ms to converge.
             if n >= 4_000 {
                 let decoded = late.decode(byte);
                 let error = expected[0].abs_diff(decoded[0]);

@@ -2,10 +2,10 @@
 //!
 //! The detector analyses blocks of 102 samples (12.75 ms). A digit starts after two consecutive blocks with the same
 //! tone pair and ends after two without it, so neither speech nor a lost packet triggers one. Levels and tolerances
-//! follow ITU-T Q.24. Like telephone events, a digit is reported when it ends.
+//! follow ITU-T Q.24. As with telephone events, a digit is reported when it ends.
 //!
-//! A missing packet starts a new block, because the phase is discontinuous across the gap. Lost audio counts neither
-//! for nor against a digit.
+//! After a missing packet a new block starts, because the phase is discontinuous across the gap. Lost audio neither
+//! starts nor ends a digit.
 
 use std::array::from_fn;
 use std::f32::consts::TAU;
@@ -31,11 +31,11 @@ const RATE: f32 = 8_000.0;
 
 /// Minimum squared amplitude per tone: −36 dBm0.
 const POWER_MIN: f32 = 130_000.0;
-/// Maximum twist as a power ratio (10 dB). Lines add up to 8 dB, and in a block this short the stronger tone leaks into
-/// the weaker one's measurement.
+/// Maximum twist (the level difference between the two tones) as a power ratio: 10 dB. Phone lines cause up to 8 dB,
+/// and in a block this short the stronger tone leaks into the weaker one's measurement.
 const TWIST: f32 = 10.0;
-/// Each tone must exceed the rest of its group by this power ratio (6 dB). For a weak tone, leakage from the other
-/// group inflates the rest.
+/// Each tone must exceed the other frequencies of its group (rows or columns) by this power ratio: 6 dB. The margin is
+/// small because the other group's tone leaks into those frequencies.
 const PEAK_RATIO_MIN: f32 = 4.0;
 /// Minimum fraction of the total power in the two tones. Speech has less.
 const POWER_RATIO_MIN: f32 = 0.8;

@@ -1,11 +1,11 @@
-//! A source's adaptive jitter buffer: writes each packet into the ring at its playout time.
+//! The adaptive jitter buffer of a mix source: writes each packet into the ring buffer at its playout time.
 //!
-//! The delay tracks the slowest packets of the last few seconds. It changes by stretching or compressing packets,
-//! during pauses or else by one sample per packet. Clock drift is never measured: it shows as steadily later or earlier
-//! arrivals, which the delay follows.
+//! The playout delay tracks the slowest packets of the last few seconds. It is changed by stretching or compressing
+//! packets, preferably during pauses and otherwise by one sample per packet. Clock drift needs no separate measurement:
+//! it appears as steadily later or earlier arrivals, to which the delay adapts.
 //!
-//! Packets after a gap are held until the missing one is due, so they are decoded in order at no extra delay.
-//! Concealment follows every packet until the next overwrites it, so readers need no state.
+//! Packets after a gap are held until the missing one is due, so they are decoded in order without extra delay.
+//! Concealment audio is written after every packet and overwritten by the next, so readers need no loss handling.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,23 +31,24 @@ const EARLY_MAX: i64 = 1_600;
 const RELEASE_MARGIN: i64 = 16;
 /// All packets must be early for this long (5 s) before the delay shrinks.
 const WINDOW: i64 = 40_000;
-/// Stretching is audible in speech, so it is deferred for up to 3 s. After half of that, any quiet packet qualifies.
+/// Stretching is audible in speech, so it waits up to 3 s for a pause. After half of that time, any quiet packet may be
+/// stretched.
 const DEFER_MAX: i64 = 24_000;
 /// After this many packets in sequence, a decoder has recovered from any loss.
 const CONVERGED_PACKETS: u32 = 50;
-/// Quiet audio is a pause after 160 ms; before, it may be a consonant.
+/// Audio counts as a pause once it has been quiet for 160 ms. A shorter quiet interval may be a consonant.
 const PAUSE: i64 = 1_280;
 /// In a pause, a packet is stretched or compressed by at most one sixteenth.
 const STRETCH_DIVISOR: i64 = 16;
 
 pub(crate) struct JitterBuffer {
     pub(crate) writer: RingWriter,
-    /// Audio sent before this time is dropped: it may have been masked.
+    /// Audio sent before this time is dropped, because the leg may have been masked then.
     pub(crate) discard_before: Option<Instant>,
     stream: Option<Stream>,
     reorder: ReorderBuffer,
     decoder: Decoder,
-    /// The last packet decoded, and the length of the unbroken sequence before it.
+    /// The sequence number of the last decoded packet, and how many consecutive packets preceded it.
     run: (u16, u32),
     /// Decoded samples of the current packet; preallocated for the largest packet.
     pcm: Vec<i16>,
@@ -64,7 +65,7 @@ struct Stream {
     /// How long the adjustment has been pending, and for how long the audio has been quiet.
     pending_for: i64,
     quiet_for: i64,
-    /// A packet missed its playout time. After a mere near miss, the delay grows only in a pause.
+    /// A packet missed its playout time, so the delay may grow even during speech.
     has_underrun: bool,
     /// The minimum headroom in the current window, and the end of the window.
     min_headroom: i64,
@@ -131,7 +132,7 @@ impl JitterBuffer {
         if let (Some(stream), ReceivedPacket::Audio(_, packet)) = (&mut self.stream, received) {
             let now = self.writer.ring.position_at(arrival.at);
             let headroom = stream.position_of(packet) - now;
-            // A straggler must not push the punctual packets beyond `EARLY_MAX`.
+            // Ignore a packet so late that adapting to it would make on-time packets earlier than `EARLY_MAX`.
             if stream.next - now + HEADROOM - headroom < EARLY_MAX {
                 stream.observe(headroom, now);
             }
@@ -180,7 +181,7 @@ impl JitterBuffer {
         self.writer.write(at, pcm, length);
         // Conceal in advance: the next packet overwrites this, and readers need no loss handling if it never comes.
         self.writer.conceal();
-        // The cross-fade contains earlier audio.
+        // Open the gates only after the cross-fade, which still contains earlier audio.
         self.writer.ring.open_gates(arrival, at + FADE_IN);
     }
 }
@@ -323,7 +324,7 @@ mod tests {
         let indices = differences(&lossless, &lossy);
         let (first, last) = (indices[0], indices[indices.len() - 1]);
         assert!(last - first < 160, "from {first} to {last}");
-        // No click either: no step exceeds the tone's own.
+        // Concealment must not click: no step between samples is much larger than in the original tone.
         let (tone_step, max) = (max_step(&lossless), max_step(&lossy));
         assert!(max <= tone_step + tone_step / 10, "a step of {max}, not {tone_step}");
     }

@@ -1,15 +1,15 @@
-//! RTP latching: selects the far end's source address. The SDP address is accepted immediately, any other after several
-//! packets.
+//! RTP latching: selects the far end's source address. The SDP address is accepted immediately, any other only after
+//! several packets.
 //!
 //! This supports symmetric RTP (RFC 4961) behind NAT without letting a third party hijack the stream: media is
-//! exchanged only with the hosts in [`AllowedHosts`], and only their port is learnt. A latched source stays until
-//! signalling names a new remote, however long the far end is silent.
+//! exchanged only with the hosts in [`AllowedHosts`], and only their port is learnt. A latched source is kept until
+//! signalling provides a new remote address, however long the far end is silent.
 //!
-//! There are two exceptions. The SDP address replaces a learnt source. And a NAT rebinding is followed: many
-//! consecutive packets from a new port of the same host and none from the old port, or likewise from a new host that
-//! signalling has moved to.
+//! There are two exceptions. A packet from the SDP address replaces a learnt source. The latch also follows a NAT
+//! rebinding, recognised by many consecutive packets from a new source and none from the old one. The new source must
+//! be on the same host, or on the host that signalling has moved to.
 //!
-//! For browsers, ICE connectivity checks alone select the address.
+//! For browsers, only ICE connectivity checks select the address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -24,7 +24,8 @@ pub(crate) struct RtpLatch {
     sdp_address: Option<SocketAddr>,
     /// The host that the leg's signalling comes from.
     signalling: Option<IpAddr>,
-    /// The media host from before signalling moved. Media may stay there, as behind a dual-WAN router.
+    /// The latched host at the time when the signalling address changed. Media may keep coming from it, for example
+    /// behind a dual-WAN router.
     previous_host: Option<IpAddr>,
     allowed_hosts: AllowedHosts,
     latched: Option<SocketAddr>,
@@ -70,8 +71,8 @@ impl RtpLatch {
         self.uses_ice = true;
     }
 
-    /// Handles a successful connectivity check. Until an address is nominated, the latest checked one is used: after a
-    /// failover, some browsers never nominate again.
+    /// Handles a successful ICE connectivity check. Until an address is nominated, the most recently checked one is
+    /// used, because some browsers never nominate again after a failover.
     pub(crate) fn on_ice_check(&mut self, source: SocketAddr, is_nominated: bool) {
         if is_nominated || !self.is_nominated {
             self.latched = Some(canonical(source));

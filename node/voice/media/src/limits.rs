@@ -27,13 +27,13 @@ pub const LOAD_WINDOW: Duration = Duration::from_millis(500);
 pub const LOAD_DECAY: Duration = Duration::from_millis(250);
 
 /// Command queue length per worker. When it is full, state-changing commands (configure, bridge, mix, stop playing,
-/// close) block for a worker round; open, play, DTMF and statistics fail with `Overloaded`.
+/// close) block until the worker has made room; open, play, DTMF and statistics fail with `Overloaded`.
 pub const COMMAND_QUEUE: usize = 8_192;
 
-/// Commands a worker takes per round, so that a burst of signalling cannot delay audio.
+/// Commands that a worker processes per loop iteration (round), so that a burst of signalling cannot delay audio.
 pub const COMMANDS_PER_ROUND: usize = 256;
 
-/// Commands that may be deferred to a worker's next round; one more wakes it.
+/// Commands that may be queued without waking the worker. One more wakes it.
 pub const DEFERRED_COMMANDS_MAX: usize = 64;
 
 /// How long ports stay reserved for legs that will fail over with them.
@@ -100,10 +100,12 @@ pub const NAT_REBIND_PACKETS: u32 = 25;
 /// Packet budget for an unverified SDP address ([`crate::AllowedHosts::UnverifiedSdp`]): five seconds of audio. Phones
 /// send as soon as they connect, even in silence, and receive-only ones send RTCP within this time.
 pub const UNVERIFIED_PACKETS: u32 = 250;
-/// Once the budget is spent, one packet is sent per interval. Some servers latch on it.
+/// Once the packet budget is spent, one packet is sent per interval, because some servers send only after receiving a
+/// packet.
 pub const UNVERIFIED_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time without RTP in either direction before a burst of keep-alives. It doubles up to the 15 s of RFC 6263.
+/// The time without RTP in either direction before a burst of keepalives. It doubles after each burst, up to the 15 s
+/// that RFC 6263 recommends.
 pub const KEEPALIVE_INTERVAL: RangeInclusive<Duration> = Duration::from_millis(500)..=Duration::from_secs(15);
 
 /// Packets per keepalive burst. Receivers may latch only after several in sequence (RFC 3550 A.1).
@@ -119,8 +121,8 @@ pub const KERNEL_RELAY_ENTRIES: u32 = 8_192;
 /// Packets that a far end must send without a pause before its leg is offloaded.
 pub const OFFLOAD_AFTER_PACKETS: u32 = 10;
 
-/// How much audio the kernel relays beyond what the worker has accounted for, and so roughly how long a call survives a
-/// process crash or stall. Failing over 200 calls by re-INVITE takes less than half of it.
+/// How far the kernel may relay ahead of the worker's accounting. This is roughly how long audio continues after a
+/// process crash or stall. Failing over 200 calls by re-INVITE takes less than half of this time.
 pub const KERNEL_RELAY_LEAD: Duration = Duration::from_millis(600);
 
 /// About this often, one packet of each offloaded leg goes through the sockets. That keeps the firewall's connection
@@ -143,7 +145,7 @@ pub const BIND_ATTEMPTS: usize = 64;
 /// Audio file size: half an hour of 48 kHz stereo. Larger files are rejected.
 pub const AUDIO_FILE_BYTES_MAX: usize = 384 << 20;
 
-/// Length of a clip in seconds; longer files are refused. 16 kB of PCM per second are held.
+/// Maximum length of a clip in seconds; longer files are refused. Each second takes 16 kB of memory as PCM.
 pub const CLIP_SECONDS_MAX: u32 = 1_800;
 
 /// Outbound streams (SSRCs) per key. Beyond it nothing more is sent, because an earlier SSRC must never be reused. A
@@ -174,22 +176,22 @@ pub const DIGIT_PAUSE_MS: u32 = 60;
 /// Senders repeat the event every 20 to 50 ms.
 pub const DIGIT_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Digits at most this far apart form one sequence. A feature code needs a preceding pause of 3 s between digit ends;
-/// this is that pause minus the longest digit of a code.
+/// Digits at most this far apart form one sequence. A feature code must end its first digit at least 3 s after the
+/// previous digit ended. This value is those 3 s minus the longest duration of a digit in a code.
 pub const DIGIT_SEQUENCE_GAP: Duration = Duration::from_millis(2_500);
 
 /// Ringback begins when a ringing far end has sent no early media for this long.
 pub const EARLY_MEDIA_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// Like [`EARLY_MEDIA_TIMEOUT`], after comfort noise, which may start the pause in the far end's own ringback: up to 5
-/// s (ITU-T E.180).
+/// Replaces [`EARLY_MEDIA_TIMEOUT`] after a comfort noise packet. That packet may begin the silent interval of the far
+/// end's own ringback tone, which lasts up to 5 s (ITU-T E.180).
 pub const EARLY_MEDIA_PAUSE: Duration = Duration::from_secs(6);
 
 /// Resolution of the sending schedule. Frames are multiples of it.
 pub const TICK: Duration = Duration::from_millis(5);
 
-/// Ticks that a late worker catches up. After a longer stall the schedule restarts, because a burst of late frames
-/// would only overflow the phone's jitter buffer.
+/// Maximum number of missed ticks that a late worker makes up for. After a longer stall the schedule restarts, because
+/// a burst of late frames would only overflow the phone's jitter buffer.
 pub const TICKS_LATE_MAX: u64 = 20;
 
 /// Interval of a worker's housekeeping pass: RTP and DTMF timeouts, and RTCP.

@@ -40,7 +40,7 @@ impl LoadMeter {
         Self { since: now, percent: 0, cpu_time: cpu_time.map_or(Duration::ZERO, Duration::from) }
     }
 
-    /// The recent peak load in percent, once for each [`limits::LOAD_WINDOW`].
+    /// The recent peak load in percent. Returns a value once per [`limits::LOAD_WINDOW`], and `None` in between.
     pub(crate) fn sample(&mut self, now: Instant) -> Option<u32> {
         let elapsed = now.saturating_duration_since(self.since);
         if elapsed < limits::LOAD_WINDOW {
@@ -55,7 +55,8 @@ impl LoadMeter {
     }
 }
 
-/// Transcoded calls that were admitted too recently to show in the load. They keep a burst from overshooting the limit.
+/// Transcoded calls that were admitted too recently to show in the measured load. Reserving CPU for them keeps a burst
+/// of calls from overshooting the limit.
 #[derive(Debug, Default)]
 pub(crate) struct Reservations(VecDeque<Instant>);
 
@@ -64,7 +65,7 @@ impl Reservations {
         self.0.push_back(now);
     }
 
-    /// The load they will add to each of `workers` threads.
+    /// The load in percent that the reserved calls will add to each of `workers` threads.
     pub(crate) fn percent(&mut self, workers: usize, now: Instant) -> u32 {
         self.0.retain(|at| now.saturating_duration_since(*at) < limits::LOAD_WINDOW * 2);
         let reserved = self.0.len() * limits::TRANSCODING_RESERVED_PERCENT;

@@ -1,7 +1,7 @@
 //! Comfort noise generation (RFC 3389).
 //!
-//! Phones that suppress silence describe the background noise once, or just stop sending. Total silence would make the
-//! other party think that the line is dead.
+//! Phones that suppress silence send one packet that describes the background noise, or just stop sending. Total
+//! silence would make the other party think that the line is dead.
 
 /// The filter order. Phones send at most ten reflection coefficients (ITU-T G.711, appendix II).
 const ORDER: usize = 10;
@@ -40,7 +40,7 @@ impl NoiseParams {
         let target_rms = OVERLOAD * 10_f32.powf(-level / 20.0);
         // The inverse of the filter's power gain.
         let residual: f32 = reflections.iter().map(|value| 1.0 - value * value).product();
-        // Uniform noise has a third of the power of its peak.
+        // The mean power of uniform noise is a third of its squared peak amplitude.
         let gain = target_rms * (3.0 * residual).sqrt();
         Self { gain, reflections }
     }

@@ -14,9 +14,9 @@ const FRAME_SIZES: [usize; 9] = [960, 800, 640, 480, 320, 160, 80, 40, 20];
 /// Frames that fit into a packet.
 const FRAMES_MAX: usize = 48;
 
-/// In bit/s. Narrowband speech gains little from more.
+/// Encoder bit rate in bit/s. Narrowband speech gains little from a higher rate.
 const BIT_RATE: i32 = 24_000;
-/// From 0 to 10. Narrowband speech gains little from more.
+/// Encoder complexity, from 0 to 10. Narrowband speech gains little from a higher value.
 const COMPLEXITY: i32 = 5;
 /// Expected packet loss. The encoder adds FEC only if this is above zero.
 const EXPECTED_LOSS_PERCENT: i32 = 5;

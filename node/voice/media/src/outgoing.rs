@@ -1,9 +1,10 @@
 //! A leg's outbound RTP stream: one SSRC with continuous sequence numbers and timestamps, whatever the audio source.
 //!
-//! Each feed (a relayed source, playback, DTMF) is mapped into the stream by offsets that are recomputed when the feed
-//! changes; the first packet of a new feed carries the marker. Loss and reordering in a relayed source stay visible in
-//! the sequence numbers, so that the far end can conceal them (RFC 3550 §5.1). Packets that this node withholds, as
-//! during hold, leave no gap, which the far end would report as loss.
+//! The current source (a relayed leg, playback or DTMF) is called the feed. Its packets are mapped into the stream by
+//! offsets that are recomputed when the feed changes, and the first packet of a new feed has the marker bit set. Loss
+//! and reordering in a relayed source stay visible in the sequence numbers, so that the far end can conceal them (RFC
+//! 3550 §5.1). Packets that this node withholds, as during hold, leave no sequence gap, because the far end would
+//! report a gap as loss.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +20,8 @@ const TIMESTAMP_JUMP_MAX: i64 = 16_000;
 #[derive(Debug)]
 pub(crate) struct OutgoingStream {
     ssrc: u32,
-    /// The highest sequence number and timestamp sent, and when. For a generated frame, that is its due time.
+    /// The highest sequence number and timestamp sent, and the time of sending. For a generated frame, the scheduled
+    /// time is used.
     sequence: u16,
     timestamp: u32,
     at: Option<Instant>,
@@ -135,9 +137,9 @@ impl OutgoingStream {
         RtpPosition { sequence: self.sequence, timestamp: self.timestamp, first: false }
     }
 
-    /// True if comfort noise should not start yet because the stream is ahead of real time: speech resumed before the
-    /// last noise frame ended, or late packets followed noise sent in their place. Otherwise the delay would grow with
-    /// every pause.
+    /// True if comfort noise must wait because the stream's timestamps are ahead of real time. This happens when speech
+    /// resumed before the last noise frame ended, or when late packets arrived after noise had replaced them. Without
+    /// the wait, the delay would grow with every pause.
     pub(crate) fn should_defer_noise(&mut self, samples: u32, now: Instant) -> bool {
         if matches!(self.feed, Feed::Local) {
             return false;
@@ -145,7 +147,7 @@ impl OutgoingStream {
         let Some((timestamp, at)) = self.anchor else {
             return false;
         };
-        // The nominal time of the last timestamp.
+        // The real time that corresponds to the last timestamp.
         let nominal = at + samples_to_duration(self.timestamp.wrapping_sub(timestamp));
         if nominal + samples_to_duration(self.frame_samples) >= now + samples_to_duration(samples) {
             return true;
@@ -160,7 +162,7 @@ impl OutgoingStream {
         self.frame_samples = self.frame_samples.wrapping_add(samples);
     }
 
-    /// Maps a relayed packet into the stream. `None` if it predates its feed.
+    /// Maps a relayed packet into the stream. `None` for a reordered packet from before the start of the current feed.
     pub(crate) fn relay(&mut self, packet: &RelayedPacket, now: Instant) -> Option<RtpPosition> {
         if let Feed::Relay(relay) = &mut self.feed
             && relay.continues(packet, now)

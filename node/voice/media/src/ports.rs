@@ -23,8 +23,8 @@ pub(crate) struct PortPool {
     pairs: usize,
     /// Maximum pairs in use over all addresses.
     in_use_max: usize,
-    /// The addresses that the range is partitioned among, in order. Other addresses may use the whole range, as may
-    /// these if there are fewer pairs than addresses.
+    /// The addresses among which the port range is partitioned, in order. Unlisted addresses may use the whole range.
+    /// If there are fewer pairs than addresses, the range is not partitioned.
     partitions: Mutex<Vec<IpAddr>>,
     pools: Mutex<HashMap<IpAddr, Pool>>,
 }
@@ -69,7 +69,8 @@ impl PortPool {
         *self.partitions.lock() = addresses;
     }
 
-    /// The ports of one of `count` addresses; `None` if there are too few for it.
+    /// The port range of the address at `position` out of `count` addresses; `None` if there are too few ports to
+    /// partition.
     pub(crate) fn port_partition(&self, position: usize, count: usize) -> Option<RangeInclusive<u16>> {
         let partition = self.partition_at(position, count);
         let port = |index: usize| {
@@ -80,13 +81,13 @@ impl PortPool {
         (!partition.is_empty()).then_some(port(partition.start)?..=last)
     }
 
-    /// True if new legs of an address may have this port.
+    /// True if new legs on this address may use this port.
     pub(crate) fn has_port(&self, local: IpAddr, port: u16) -> bool {
         let index = self.index_of(port);
         index.is_some_and(|index| self.partition_of(local).contains(&index))
     }
 
-    /// The pairs that new legs of an address may have.
+    /// The indices of the pairs that new legs on this address may use.
     fn partition_of(&self, local: IpAddr) -> Range<usize> {
         let partitions = self.partitions.lock();
         let position = partitions.iter().position(|address| *address == local);
@@ -219,7 +220,7 @@ impl PortLease {
         self.port
     }
 
-    /// The local address with that port.
+    /// The local address and the RTP port.
     pub(crate) fn address(&self) -> std::net::SocketAddr {
         (self.local, self.port).into()
     }

@@ -23,7 +23,8 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
-    /// Packets that are read in the same round as a command count as sent after it.
+    /// True if the packet was sent before `time`. The tolerance of one tick makes a packet that is read in the same
+    /// worker round as a command count as sent after that command.
     pub(crate) fn was_sent_before(&self, time: Option<Instant>) -> bool {
         time.is_some_and(|time| self.sent + limits::TICK < time)
     }
@@ -53,7 +54,8 @@ impl OwnedPacket {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ReceivedPacket<'a> {
     Audio(Codec, Packet<'a>),
-    /// A lost Opus packet: its own position, with the next packet's payload for FEC.
+    /// A lost Opus packet. It has the lost packet's sequence number and timestamp, and the next packet's payload for
+    /// FEC recovery.
     Lost(Packet<'a>),
     /// Audio that contains an in-band digit.
     Tone(Codec, Packet<'a>),
@@ -114,7 +116,7 @@ impl<'a> ReceivedPacket<'a> {
         matches!(self, Self::Fax(_))
     }
 
-    /// True if it has been queued too long to relay. Late fax is still useful.
+    /// True if it has been queued too long to relay. Fax datagrams are never stale.
     pub(crate) fn is_stale(&self, age: Duration) -> bool {
         age > limits::AUDIO_AGE_MAX && !self.is_fax()
     }

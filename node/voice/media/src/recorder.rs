@@ -1,8 +1,8 @@
 //! Two-channel call recording.
 //!
-//! A dedicated thread reads the legs' tracks (`track`) ten times a second, so workers never do or wait for this work.
-//! It emits chunks of 1.4 seconds: a node crash loses less than two seconds, including the wait for late packets and
-//! the failover. Recorded legs stay on the relay path, and unrecorded legs have no track.
+//! A dedicated thread reads the legs' tracks (`track`) ten times a second, so recording never delays the media workers.
+//! It emits chunks of 1.4 seconds, so a node crash loses less than two seconds of audio, including the wait for late
+//! packets and the failover. Recorded legs are still relayed as usual, and only they have a track.
 //!
 //! Samples are A-law, so every chunk is playable on its own. G.711 is recorded in full; G.722 and Opus lose the audio
 //! above 4 kHz. DTMF is not recorded, because the tracks omit it.
@@ -35,9 +35,10 @@ pub const CHUNK_BYTES: usize = 2 * 14 * FRAME;
 const READ_DELAY: Duration = Duration::from_millis(200);
 /// A frame that is read this late, without a stalled source, shows that the process was suspended.
 const SUSPEND_THRESHOLD: Duration = Duration::from_millis(600);
-/// A frame that is read any later may have been overwritten in its tracks.
+/// Maximum read delay. An older frame may already have been overwritten in the tracks' ring buffers.
 const BACKLOG_MAX: Duration = Duration::from_millis(1_800);
-/// While a source stalls, a chunk of this age is saved incomplete, which bounds the loss at failover.
+/// While a source is stalled, a partial chunk is emitted once it reaches this age. This limits the audio lost at
+/// failover.
 const UNSAVED_MAX: Duration = Duration::from_millis(1_700);
 
 /// Identifies a recording; chosen by its owner.
@@ -143,21 +144,21 @@ impl Recorder {
         self.send(RecorderCommand::Record(key, at, sources))
     }
 
-    /// Commands are timestamped, so they take effect as of now however late the thread runs.
+    /// Sends a command with the current time, so that it takes effect as of that time even if the thread runs late.
     fn send(&self, command: RecorderCommand) -> Result<(), MediaError> {
         self.commands.send((command, Instant::now())).map_err(|_| MediaError::Stopped)
     }
 
     /// Records a clip on the first channel from now on, in place of that channel's legs.
     pub fn overlay(&self, key: RecordingKey, clip: Arc<Clip>) {
-        // Without the thread, nothing is being recorded.
+        // Sending fails only if the thread has exited, and then nothing is being recorded.
         let _ = self.send(RecorderCommand::Overlay(key, clip));
     }
 
     /// Stops a recording, if it is running, and emits its last chunk immediately.
     pub fn stop(&self, key: RecordingKey) {
         self.tracks.lock().remove(&key);
-        // Without the thread, nothing is being recorded.
+        // Sending fails only if the thread has exited, and then nothing is being recorded.
         let _ = self.send(RecorderCommand::Stop(key));
     }
 
@@ -213,7 +214,8 @@ impl RecorderWorker {
         }
     }
 
-    /// Pending commands run first, so that no frame after a pause or stop is read.
+    /// Runs pending commands and then reads the due frames. In this order, no audio from after a pause or stop is
+    /// recorded.
     fn catch_up(&mut self, now: Instant) {
         for _ in 0..self.commands.len() {
             if let Ok((command, issued)) = self.commands.try_recv() {
@@ -300,8 +302,8 @@ impl ActiveRecording {
         }
     }
 
-    /// Reads the frames older than [`READ_DELAY`], or else those up to `cutoff`. With a cutoff it does not wait for
-    /// stalled sources, so nothing spoken after a pause begins is recorded.
+    /// Reads the frames up to `cutoff` or, without one, those older than [`READ_DELAY`]. With a cutoff it does not wait
+    /// for stalled sources, so that nothing spoken after the recording was paused is captured.
     fn read(&mut self, now: Instant, cutoff: Option<Instant>, sink: &ChunkSink) {
         // Time spent waiting for a stalled source must not count as a suspension.
         let waited = limits::RECORDING_STALL_MAX * u32::from(std::mem::take(&mut self.is_waiting));
@@ -343,7 +345,8 @@ impl ActiveRecording {
         }
     }
 
-    /// A gap is only visible between two chunks, so a recording starts and ends with a frame, silent if necessary.
+    /// Skips a frame whose audio is lost. A gap can only be represented between two chunks, so the first and last
+    /// frames of a recording are written as silence instead.
     fn skip_frame(&mut self, sink: &ChunkSink) {
         if std::mem::take(&mut self.is_new) {
             self.push_silence();

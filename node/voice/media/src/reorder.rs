@@ -109,7 +109,8 @@ impl ReorderBuffer {
         self.pop(self.deadline()? <= now)
     }
 
-    /// The next packet. A gap before it is skipped on request, on overflow, and when the sender has restarted.
+    /// Pops the next packet. If packets are missing before it, it is returned only if `skip_gap` is set, the buffer is
+    /// full or the sender has restarted.
     pub(crate) fn pop(&mut self, skip_gap: bool) -> Option<HeldPacket> {
         let (first, last) = (self.held.front()?, self.held.back()?);
         let (stream, awaited) = self.next;

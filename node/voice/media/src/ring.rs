@@ -1,8 +1,9 @@
-//! A ring of one source's most recent 8 kHz audio, for mixes or a recording. Samples are indexed by playout time.
+//! A ring buffer of one source's most recent 8 kHz audio, for mixes or a recording. Samples are indexed by playout
+//! time.
 //!
-//! The source's worker writes; readers consume nothing, so any number can share it. Every sample is an atomic, so no
-//! thread blocks and the legs of a mix may be on different workers. If a very late packet is written while its interval
-//! is being read, the reader gets only part of it.
+//! Only the source's worker writes. Reading does not consume samples, so any number of readers can share the ring.
+//! Every sample is an atomic, so no thread blocks and the legs of a mix may be on different workers. If a very late
+//! packet is written while its interval is being read, the reader gets only part of it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
@@ -13,7 +14,8 @@ use parking_lot::Mutex;
 use crate::clip::SAMPLE_RATE;
 use crate::received_packet::Arrival;
 
-/// Samples in a mixing ring. The writer leads the current time, and a late reader trails it, by less than half of this.
+/// Capacity of a mixing ring, in samples. The writer may be ahead of the current time, and a late reader behind it,
+/// each by less than half of this.
 const LENGTH: usize = 8_192;
 
 pub(crate) struct AudioRing {
@@ -25,7 +27,7 @@ pub(crate) struct AudioRing {
     closed_gates: Mutex<Vec<Arc<Gate>>>,
 }
 
-/// Hides from one reader the audio that was sent before `since`, however late it arrives.
+/// A reader's start point in the ring. It hides audio that was sent before `since`, even if that audio arrives later.
 pub(crate) struct Gate {
     since: Instant,
     /// The first position that may be read.
@@ -80,8 +82,8 @@ impl AudioRing {
         gate
     }
 
-    /// Opens at `position` the gates that admit the packet just written. If the lock is contended, this is left to the
-    /// next packet.
+    /// Opens every gate that was created before the packet just written was sent, so that its reader starts at
+    /// `position`. If the lock is contended, the next packet does this instead.
     pub(crate) fn open_gates(&self, arrival: Arrival, position: i64) {
         if let Some(mut gates) = self.closed_gates.try_lock() {
             gates.retain(|gate| {
@@ -94,7 +96,7 @@ impl AudioRing {
         }
     }
 
-    /// The sample at a position before the end.
+    /// The sample at `position`, which must be before [`AudioRing::end`].
     pub(crate) fn sample(&self, position: i64) -> i16 {
         cell(&self.samples, position).load(Ordering::Relaxed)
     }
@@ -114,7 +116,7 @@ impl AudioRing {
 
     /// Pads with silence from the end up to `position`.
     pub(crate) fn pad_to(&self, position: i64) {
-        // A longer silence would overwrite itself.
+        // Write at most one ring's worth of silence; more would only wrap around.
         let capacity = i64::try_from(self.samples.len()).unwrap_or(0);
         for silent in self.end().max(position - capacity)..position {
             cell(&self.samples, silent).store(0, Ordering::Relaxed);
@@ -127,8 +129,8 @@ impl AudioRing {
     }
 }
 
-/// Allocates zeroed memory whose pages are faulted in as audio arrives, not all at once during a failover. Collecting
-/// zeros would touch them.
+/// Allocates zeroed memory without touching it, so that its pages are faulted in as audio arrives rather than all at
+/// once during a failover. Collecting an iterator of zeros would touch every page.
 #[allow(unsafe_code)]
 fn zeroed(length: usize) -> Box<[AtomicI16]> {
     // SAFETY: `AtomicI16` has the bit validity of `i16`, so zero bytes are a valid value.

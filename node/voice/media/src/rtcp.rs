@@ -156,7 +156,7 @@ impl RemoteReports {
                 words.push(local_ssrc);
                 let ntp = clock.at(now);
                 words.extend([(ntp >> 32) as u32, (ntp & 0xffff_ffff) as u32, sent.timestamp]);
-                // Both counters wrap by definition.
+                // Both counters are 32 bits on the wire and wrap around.
                 words.extend([sent.packets as u32, sent.bytes as u32]);
             }
             None => words.extend([header(blocks, RECEIVER_REPORT, 1 + 6 * blocks), local_ssrc]),
@@ -192,7 +192,7 @@ impl RemoteReports {
     }
 }
 
-/// The first word of a packet: version 2, count, type, and the length in words without this one.
+/// The first word of an RTCP packet: version 2, count, type, and the length in words, not counting this word.
 fn header(count: u32, kind: u8, length: u32) -> u32 {
     (2 << 30) | (count << 24) | (u32::from(kind) << 16) | length
 }

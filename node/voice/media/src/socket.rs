@@ -298,7 +298,7 @@ fn arrival(control: &ControlMessage) -> Option<Duration> {
     is_timestamp.then(|| Duration::new(seconds, nanoseconds))
 }
 
-/// A greater age is due to a system clock step, and counts as unknown.
+/// The maximum plausible datagram age. A greater one is caused by a system clock step, and is treated as unknown.
 const AGE_MAX: Duration = Duration::from_secs(30);
 
 /// Unix time, the clock of the kernel's arrival timestamps.
@@ -347,12 +347,14 @@ impl Waker {
 
     /// Interrupts the current or next poll. Never blocks; wake-ups may coalesce.
     pub(crate) fn wake(&self) {
-        // Earlier writes become visible through the `clear` that consumes the pending wake-up.
+        // A wake-up is already pending. The `clear` that consumes it also makes this thread's earlier writes visible to
+        // the worker.
         if self.woken.swap(true, Ordering::AcqRel) {
             return;
         }
         let one = 1u64.to_ne_bytes();
-        // SAFETY: writes eight bytes from a live array. A full counter already wakes.
+        // SAFETY: writes eight bytes from a live array. The write fails only if the counter is full, in which case a
+        // wake-up is already pending.
         unsafe { libc::write(self.descriptor.as_raw_fd(), one.as_ptr().cast(), one.len()) };
     }
 
@@ -424,7 +426,7 @@ impl Poller {
         let count = unsafe {
             libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), capacity, ms as libc::c_int)
         };
-        // An interrupted wait is a round without work.
+        // An interrupted wait counts as no ready sockets.
         usize::try_from(count).unwrap_or(0)
     }
 

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::limits;
 
-/// An entry more than one revolution ahead would fire on the wrong tick. So the wheel exceeds both the longest frame
-/// (60 ms = 12 ticks) and the lag of a late round ([`limits::TICKS_LATE_MAX`]).
+/// The wheel size in ticks. An entry more than one revolution ahead would fire on the wrong tick, so the size must
+/// exceed both the longest frame (60 ms = 12 ticks) and the maximum lag of a late worker ([`limits::TICKS_LATE_MAX`]).
 const BUCKETS: u64 = 32;
 const _: () = assert!(BUCKETS > limits::TICKS_LATE_MAX + 1);
 
@@ -43,7 +43,8 @@ impl TimerWheel {
         self.bucket(due).push(slot);
     }
 
-    /// Reschedules a leg from its own tick. No tick is skipped, because other legs may be due earlier.
+    /// Reschedules a leg while its current tick is being handled. Unlike `insert`, it skips no ticks, because other
+    /// legs may be due earlier.
     pub(crate) fn reinsert(&mut self, slot: usize, due: u64) {
         self.entries += 1;
         self.bucket(due).push(slot);

@@ -1,9 +1,10 @@
 //! One leg's audio in one recording, positioned by RTP timestamp.
 //!
-//! A recording has no playout deadline: the recorder waits for a stalled source, and late packets land where they were
-//! spoken. Arrival times only anchor a stream and correct clock drift. A track lasts from one recording pause to the
-//! next and accepts nothing sent before it started, so masked audio cannot leak in. Positions and lengths are in
-//! samples.
+//! A recording has no playout deadline: the recorder waits for a stalled source, and late packets are written at their
+//! original position. Arrival times are used only to anchor a stream and to correct clock drift.
+//!
+//! Each resume of a paused recording starts a new track, which rejects audio sent before its start, so masked audio
+//! cannot leak in. Positions and lengths are in samples.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -20,19 +21,20 @@ use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
-/// Capacity (4 s) for the recorder's longest lag and [`AHEAD_MAX`].
+/// Ring capacity (4 s). It covers the recorder's longest lag plus [`AHEAD_MAX`].
 const RING_LENGTH: usize = 32_768;
-/// Audio further ahead of its arrival (2 s) is dropped: the sender is faster than real time.
+/// Audio that would be placed more than this (2 s) after its arrival time is dropped, because the sender is running
+/// faster than real time.
 const AHEAD_MAX: i64 = 16_000;
-/// Audio is placed 30 ms after its arrival, so drift never puts it before.
+/// Audio is placed 30 ms after its arrival time, so that tolerated drift never places it before its arrival.
 const LEAD: i64 = 240;
 /// A timestamp that is off by more than this (150 ms) has jumped.
 const JUMP_THRESHOLD: i64 = 1_200;
-/// Drift is the lag of the fastest packet in a window (2 s), and is tolerated from -100 to 25 ms. The lower
-/// bound leaves room for the jitter of the packet that anchored the stream.
+/// Drift is measured as the smallest lag of any packet in a window (2 s). Drift from -100 to 25 ms is tolerated; the
+/// lower bound allows for the jitter of the packet that anchored the stream.
 const WINDOW: i64 = 16_000;
 const DRIFT_TOLERATED: std::ops::RangeInclusive<i64> = -800..=200;
-/// Drift is corrected in silence, or after this many windows in speech too.
+/// Drift is normally corrected during silence. After waiting for this many windows, it is corrected during speech too.
 const WINDOWS_DEFERRED: u32 = 4;
 /// The longest run of lost packets that Opus conceals itself.
 const OPUS_PLC_PACKETS: u16 = 5;
@@ -81,7 +83,7 @@ pub(crate) struct Track {
     reorder: ReorderBuffer,
     decoder: Decoder,
     audio: Vec<i16>,
-    /// The stream and timestamp that belong at `next`.
+    /// The stream ID and RTP timestamp that correspond to ring position `next`.
     expected: Option<(u32, u32)>,
     next: i64,
     drift: Drift,
@@ -104,7 +106,8 @@ impl Track {
         }
     }
 
-    /// Accepts audio sent from now on. The source may be stalled already.
+    /// Starts accepting audio sent from now on. Progress is initialised too, so that the recorder waits for a source
+    /// that is already stalled.
     pub(crate) fn start(&mut self, now: Instant) {
         self.since = Some(now);
         let position = self.writer.ring.position_at(now) + LEAD;

@@ -1,8 +1,8 @@
 //! Estimates from RTP timestamps when audio would have arrived without jitter.
 //!
-//! It runs for every leg, so a recording that resumes during a network stall can distinguish masked speech from new
-//! speech. A delay that does not fall is not a stall: the route has changed, or the sender's clock has drifted or
-//! stopped.
+//! This runs for every leg, so that a recording resumed during a network stall can distinguish delayed masked speech
+//! from new speech. After a stall, the delay falls again as the queue drains. A delay that stays constant becomes the
+//! new baseline: the route has changed, or the sender's clock has drifted or stopped.
 
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
-//! A media thread's loop: poll, read, relay, execute commands and send due frames.
+//! A media thread's loop. Each iteration, called a round, polls, executes commands, reads and relays packets, and sends
+//! the frames that are due.
 //!
 //! The worker has sole ownership of its legs and never blocks: events go to a bounded queue with a bounded backlog. A
-//! panic aborts the round, not the thread.
+//! panic aborts only the current round, not the thread.
 
 mod offload;
 mod reordering;
@@ -92,7 +93,7 @@ impl WorkerTotals {
         ]
     }
 
-    /// A worker without legs sleeps, so its last sample is stale.
+    /// The worker's CPU load. It is 0 without legs, because an idle worker sleeps and its last sample is stale.
     pub(crate) fn load_percent(&self) -> u32 {
         match self.legs.load(Ordering::Relaxed) {
             0 => 0,
@@ -106,8 +107,8 @@ impl WorkerTotals {
         }
     }
 
-    /// True while the kernel relays packets that do not wake the worker. If it is false after a command was queued, the
-    /// worker sees that command before it sleeps with an open relay entry.
+    /// True while the kernel relays packets, which then do not wake the worker. If this returns false after a command
+    /// was queued, the worker is guaranteed to see that command before it sleeps with an open relay entry.
     pub(crate) fn has_offloads(&self) -> bool {
         fence(Ordering::SeqCst);
         self.legs_in_kernel.load(Ordering::Relaxed) > 0
@@ -297,8 +298,8 @@ impl Worker {
         }
     }
 
-    /// The earliest start of the next round. A worker with many legs runs one per tick. Packet times are multiples of a
-    /// tick, so all packets of a far end are delayed equally.
+    /// The earliest start of the next round. A worker with many legs runs one round per tick. This adds no jitter:
+    /// packet intervals are multiples of a tick, so all packets of a far end are delayed equally.
     fn next_round_at(&self, now: Instant) -> Instant {
         if self.slots.len() >= limits::BATCHING_LEGS_MIN && !self.batch_interval.is_zero() && self.is_caught_up {
             self.schedule.time_of(self.schedule.next_tick(now))

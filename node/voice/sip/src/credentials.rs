@@ -1,8 +1,8 @@
 //! Client-side digest authentication (RFC 3261 §22.2 and §22.3, RFC 7616, RFC 8760).
 //!
-//! A digest response allows an offline dictionary attack. So only configured realms are answered, and each nonce only
-//! once: a server that challenges again with a new nonce must set `stale`, or the password counts as rejected. This
-//! module is stateless: the challenged request carries the credentials already sent.
+//! A digest response exposes the password to an offline dictionary attack, so we answer only configured realms, and
+//! each nonce only once. If a server challenges again without setting `stale`, the password counts as rejected. This
+//! module is stateless: the credentials already sent are read from the challenged request.
 
 use crate::digest::{ClientChallenge, DigestParams, authorize};
 use crate::message::{HeaderName, Request, Response};

@@ -14,21 +14,21 @@ use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Given the current flow of a trunk leg, returns the flow to a URI if that belongs to the same trunk. It is called
-/// with the leg locked.
+/// Resolves a URI to a flow, given the current flow of a trunk leg. Returns `None` if the URI does not belong to the
+/// same trunk. It is called with the leg locked.
 pub type TrunkRouter = Arc<dyn Fn(&Uri, &Flow) -> Option<Flow> + Send + Sync>;
 
 /// How far the local CSeq jumps when another node takes a dialog over. The old owner may still
 /// have sent requests after the checkpoint; ours must have higher numbers.
 pub const IMPORT_CSEQ_JUMP: u32 = 100;
 
-/// Minimum CSeq difference between two epochs. A checkpoint is not refreshed on every request, so a dialog may fail
-/// over twice from the same one, and the CSeq must still increase.
+/// The minimum CSeq increase per ownership epoch. A checkpoint is not refreshed on every request, so a dialog may fail
+/// over twice from the same checkpoint, and the CSeq must still increase.
 const EPOCH_CSEQ_STEP: u32 = 100_000;
-/// The number of epochs after which these steps wrap, so that CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
+/// The number of epochs after which the per-epoch CSeq offset wraps, so that CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
 const EPOCHS: u32 = 20_000;
 
-/// A CSeq above any that the owners in earlier epochs have used.
+/// The first CSeq for `epoch`, higher than any that the dialog's owners used in earlier epochs.
 pub(crate) fn first_cseq(epoch: u32) -> u32 {
     (epoch % EPOCHS) * EPOCH_CSEQ_STEP
 }
@@ -230,7 +230,7 @@ impl Dialog {
         self
     }
 
-    /// The address that the next request must go to by its Route or target (RFC 3261 §8.1.2).
+    /// The next hop for in-dialog requests: the first Route entry, or else the remote target (RFC 3261 §8.1.2).
     #[must_use]
     pub fn next_hop(&self) -> Option<SocketAddr> {
         self.next_uri().socket_address()
@@ -241,8 +241,8 @@ impl Dialog {
         first.map_or_else(|| self.remote_target.clone(), |first| first.uri)
     }
 
-    /// The flow for in-dialog requests (RFC 3261 §12.2.1.1). Only a trunk may change the next hop from the dialog's
-    /// initial one: a phone could specify any third party, or an address behind its NAT.
+    /// The flow for in-dialog requests (RFC 3261 §12.2.1.1). Only a trunk may redirect them away from the dialog's
+    /// initial next hop, because a phone could name any third party, or an unreachable address behind its NAT.
     #[must_use]
     pub fn request_flow(&self, router: Option<&TrunkRouter>) -> Flow {
         let current = self.flow;
@@ -272,8 +272,8 @@ impl Dialog {
         request
     }
 
-    /// Request-URI and Route values: loose routing, or the rotation strict routers need
-    /// (RFC 3261 §12.2.1.1).
+    /// The Request-URI and Route values. For a strict router, the first route becomes the Request-URI and the remote
+    /// target the last route (RFC 3261 §12.2.1.1).
     fn routing(&self) -> (Uri, Vec<String>) {
         let first = self.route_set.first().and_then(|route| NameAddr::parse(route));
         match first {

@@ -179,10 +179,11 @@ impl DigestResponse {
         })
     }
 
-    /// Whether the digest `uri` identifies the same resource as the Request-URI `target`. It ignores port and
-    /// parameters, `sips` versus `sip`, the encoding of the user part, a different host if `is_ours` holds for both,
-    /// and a missing user, because tools such as SIPp send only the server. Any other user or host does not match, and
-    /// a non-SIP URI must be identical.
+    /// Whether the digest `uri` identifies the same resource as the Request-URI `target`.
+    ///
+    /// The comparison ignores the port, parameters, `sips` versus `sip`, and the escaping of the user part. Hosts may
+    /// differ if `is_ours` accepts both. The user may be missing, because tools such as SIPp send only the server
+    /// address. A non-SIP URI must be identical.
     #[must_use]
     pub fn matches_uri(&self, target: &Uri, is_ours: impl Fn(&str) -> bool) -> bool {
         let Some(uri) = Uri::parse(&self.uri).filter(Uri::is_sip) else {
@@ -228,7 +229,7 @@ impl Default for Verifier {
 
 #[derive(Debug, Default)]
 struct ReplayCache {
-    /// The highest count used, and a bitmap of the 64 counts up to it.
+    /// Per nonce: the highest nonce count used, and a bitmap that marks which of the last 64 counts were used.
     counts: HashMap<NonceId, (u32, u64)>,
     /// Nonces in the order of their first use.
     order: VecDeque<NonceId>,

@@ -1,6 +1,7 @@
-//! A ring buffer of recent SIP messages, indexed by trace key: a leg, or a group defined by [`crate::trace`].
+//! A ring buffer of recent SIP messages for call traces. Each message has a trace key, which identifies its leg or one
+//! of the groups defined by [`crate::trace`].
 //!
-//! The oldest are evicted first. Credentials, keys and DTMF digits are redacted on read.
+//! The oldest messages are evicted first. Credentials, encryption keys and DTMF digits are redacted on read.
 //!
 //! Invariant: total memory never exceeds the configured budget.
 
@@ -149,7 +150,7 @@ impl Ladder {
     }
 }
 
-/// The trace key of an outbound leg: the prefix of its Call-ID, whichever node owns it.
+/// The trace key of an outbound leg: the prefix of its Call-ID, which is the same on every node that owns the leg.
 #[must_use]
 pub fn leg_trace_key(index: u64, n: u32) -> String {
     format!("c{index:x}-{n:x}")

@@ -24,7 +24,7 @@ pub const ROUTE_BYTES_MAX: usize = 4_096;
 /// Maximum SDP size; exceeding it gets a 488. The SDP is stored on every session change. Phones stay under 2,000 bytes;
 /// a browser with video comes close to this limit.
 pub const SDP_BYTES_MAX: usize = 8_192;
-/// Maximum Via entries; exceeding it gets a 400. Max-Forwards would have ended a loop earlier.
+/// Maximum Via entries; exceeding it gets a 400. Max-Forwards normally ends a loop before this limit is reached.
 pub const VIAS_MAX: usize = 70;
 /// Maximum Route or Record-Route entries per dialog; exceeding it gets a 400.
 pub const ROUTES_MAX: usize = 20;
@@ -69,8 +69,8 @@ pub const CALL_FLOW_TTL: Duration = Duration::from_secs(30);
 pub const KNOWN_FLOWS_MAX: usize = 131_072;
 /// Write queue length per connection; excess messages are dropped and counted.
 pub const WRITE_QUEUE_MAX: usize = 256;
-/// Keepalive interval requested from phones that support it, in seconds (RFC 5626 §4.4.1). They reconnect when the
-/// connection fails, and so are reachable within seconds rather than after their next registration.
+/// Keepalive interval requested from phones that support it, in seconds (RFC 5626 §4.4.1). A phone reconnects when a
+/// keepalive fails, so it is reachable again within seconds rather than after its next registration.
 pub const FLOW_TIMER_S: u32 = 10;
 /// Idle timeout of a connection.
 pub const CONNECTION_IDLE_MAX: Duration = Duration::from_secs(3_600);
@@ -92,15 +92,15 @@ pub const BROWSER_PING: Duration = Duration::from_secs(25);
 pub const RATE_SOURCES_MAX: usize = 65_536;
 /// Datagrams read from one socket before yielding to other tasks.
 pub const RECEIVE_BATCH_MAX: usize = 64;
-/// A socket counts as flooded after this many reads without draining. The burst after a node pause is shorter, so it
-/// sheds nothing.
+/// A socket counts as flooded after this many consecutive reads without emptying its buffer. The backlog after a brief
+/// node pause is smaller, so it does not trigger load shedding.
 pub const FLOOD_THRESHOLD: usize = 1_024;
 /// Datagrams read from a flooded socket before yielding to other tasks.
 pub const FLOOD_BATCH_MAX: usize = 2_048;
 /// INVITEs admitted per flood batch, counted separately for known and unknown sources. The rest get a 503 if they start
 /// an ordinary call.
 pub const FLOOD_INVITES_MAX: usize = 32;
-/// A flood ends once batches of [`RECEIVE_BATCH_MAX`] have sufficed for this long.
+/// A flood ends once normal batches of [`RECEIVE_BATCH_MAX`] datagrams have kept up with the traffic for this long.
 pub const FLOOD_COOLDOWN: Duration = Duration::from_secs(1);
 /// How long a leg whose 2xx crossed our CANCEL waits for its owner to end it. An owner that plays
 /// an announcement first takes 5 s at most.
@@ -109,12 +109,14 @@ pub const CROSSED_MAX: Duration = Duration::from_secs(6);
 pub const GLARE_RETRIES_MAX: u32 = 4;
 /// ACK timeout when the INVITE's source may be spoofed. By then the 200 has been sent four times, possibly to a victim.
 pub const SHORT_ACK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the 200 to a BYE may wait for the end of the leg to be committed. Elections finish sooner, and phones
-/// retransmit their BYE for much longer. After an outage this long, the far ends of calls are probed for liveness.
+/// How long the 200 to a BYE may wait for the end of the leg to be committed. A leader election takes less time, and
+/// phones retransmit their BYE for much longer. If a cluster outage lasts this long, the far ends of calls are probed
+/// for liveness afterwards.
 pub const BYE_DEFER_MAX: Duration = Duration::from_secs(5);
 /// Maximum retries, with a longer session interval, of an INVITE rejected with 422.
 pub const SESSION_RETRIES_MAX: u32 = 4;
-/// Longest Expires of an INVITE that is enforced. Its timer stays queued even after the call.
+/// The longest INVITE Expires value that is enforced, in seconds. It is bounded because the timer stays queued even
+/// after the call ends.
 pub const INVITE_EXPIRES_MAX_S: u32 = 3_600;
 /// Redirect targets tried for one INVITE; a further redirect ends the leg.
 pub const REDIRECTS_MAX: usize = 4;
@@ -140,14 +142,15 @@ pub const LEG_RATE_MAX: u32 = 20;
 pub const BROKEN_LINGER: Duration = Duration::from_millis(250);
 /// Time allowed to flush the write queue of a closing TCP connection.
 pub const FLUSH_TIME_MAX: Duration = Duration::from_secs(1);
-/// Maximum consecutive challenges answered per request. Two are normal, from a proxy and the server. Bounds the loop
-/// with a server whose nonces are always stale.
+/// Maximum consecutive digest challenges answered per request. Two are normal: one from a proxy and one from the
+/// server. The limit prevents an endless loop with a server that always reports a stale nonce.
 pub const CHALLENGES_MAX: u32 = 4;
 /// Initial backoff after a failed registration; doubles on each failure (RFC 5626 §4.5).
 pub const REGISTER_BACKOFF_MIN: Duration = Duration::from_secs(10);
 /// Maximum registration backoff, which bounds the time to re-register with a recovered carrier.
 pub const REGISTER_BACKOFF_MAX: Duration = Duration::from_secs(300);
-/// If a registration's connection closes after lasting this long, it re-registers immediately; otherwise with backoff.
+/// A registration whose connection closes after lasting this long is renewed immediately. After a shorter-lived
+/// connection, backoff applies.
 pub const REGISTER_FLOW_STABLE: Duration = Duration::from_secs(30);
 /// Idle time before TCP keepalive probes on an outbound connection.
 pub const TCP_KEEPALIVE: Duration = Duration::from_secs(30);

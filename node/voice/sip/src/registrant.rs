@@ -79,7 +79,8 @@ pub struct Registrant {
     failures: u32,
     /// The last registration's connection has closed, so the binding may no longer be valid.
     is_flow_lost: bool,
-    /// When the last flow recovery was due, and how many came in quick succession before it.
+    /// The scheduled time of the last re-registration after a lost connection, and the number of rapid repeats, which
+    /// determines the backoff.
     recovery: Option<(Instant, u32)>,
 }
 
@@ -127,10 +128,10 @@ impl Registrant {
         self.challenges = 0;
     }
 
-    /// The connection to the registrar has closed: registers again (RFC 5626 §4.5). Backs off if the registrar keeps
+    /// Re-registers after the connection to the registrar has closed (RFC 5626 §4.5). Backs off if the registrar keeps
     /// closing it.
     pub fn on_flow_lost(&mut self, now: Instant) {
-        // A failing registration keeps its backoff, since carriers lock accounts.
+        // A failing registration keeps its backoff, since carriers lock accounts after repeated failures.
         if matches!(self.step, Step::Unregister | Step::Done) || self.state.is_failing {
             return;
         }

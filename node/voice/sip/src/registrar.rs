@@ -136,8 +136,8 @@ pub fn listen_address(request: &Request, source: SocketAddr, contact: &Uri) -> O
     (is_same_host && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
 }
 
-/// Whether the registering phone sends keepalives on request (RFC 5626 §6). They are not requested on a second flow:
-/// the phone would ring on both.
+/// Whether to request keepalives from the registering phone (RFC 5626 §6). They are requested only on its first flow
+/// (`reg-id=1`), since the phone would ring on both if it kept two.
 #[must_use]
 pub fn supports_keepalive(request: &Request, parsed: &RegisterRequest) -> bool {
     let RegisterRequest::Update(contacts) = parsed else {

@@ -105,15 +105,16 @@ pub struct WatchedDialog {
     pub is_ringing: bool,
 }
 
-/// Placeholder for both tags in the document, so that a BLF key can pick up a ringing call: the phone puts them in
-/// Replaces, with the dialog's `id` as the Call-ID.
+/// Placeholder for the local and remote tags of a ringing dialog in the dialog-info document. To pick up the call with
+/// a BLF key, the phone sends these tags in Replaces, with the dialog's `id` as the Call-ID.
 pub const PICKUP_TAG: &str = "pickup";
 
 /// The dialog-info document listing the calls of the phone at `entity` (RFC 4235 §4).
 ///
-/// It reveals neither the other party nor the SIP dialog: both sides are the monitored phone. A watcher that knew a
-/// ringing phone's dialog could send requests in it, and some phones would call the other party when the BLF key is
-/// pressed. An idle phone is reported with one terminated dialog, because some phones do not clear the BLF otherwise.
+/// The real dialog identifiers are hidden, because a watcher could use them to send requests in the dialog. The other
+/// party is hidden too, because some phones would call it when the BLF key is pressed; the monitored phone is listed as
+/// both the local and the remote party. An idle phone is reported with one terminated dialog, because some phones do
+/// not clear the BLF otherwise.
 #[must_use]
 pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> String {
     let entity = entity.to_string();

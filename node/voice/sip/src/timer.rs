@@ -1,7 +1,7 @@
 //! One timer queue per endpoint: transactions and legs arm entries, and a single task fires them.
 //!
-//! Entries are never cancelled; when one fires, its transaction or leg decides whether it is still relevant. The queue
-//! is therefore bounded by what has been armed, which the table limits bound in turn.
+//! Entries are never cancelled; when one fires, its transaction or leg decides whether it is still relevant. The limits
+//! on the number of transactions and legs also bound the size of the queue.
 
 use crate::token::LegToken;
 use crate::transaction::TransactionKey;

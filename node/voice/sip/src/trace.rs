@@ -1,6 +1,7 @@
-//! SIP tracing: stores each message in an in-memory ladder, and mirrors it to a HEP collector.
+//! SIP tracing: stores each message in a ring buffer for ladder diagrams, and mirrors it to a HEP collector.
 //!
-//! Calls, phone registrations, trunk registrations and OPTIONS have separate buffers, so that none evicts another.
+//! Calls, phone registrations, trunk registrations and OPTIONS have separate buffers, so that one kind of traffic
+//! cannot evict another.
 
 mod hep;
 

@@ -160,9 +160,9 @@ pub(super) struct LegEntry {
     /// When the leg was resumed at an address or port that the far end does not know; `None` once
     /// it does.
     moved_at: Option<Instant>,
-    /// The carrier may hold a previous owner's SDP offer.
+    /// The carrier may still be using the SDP offer of the leg's previous owner.
     has_stale_offer: bool,
-    /// The checkpointed quadrant of our RTP sequence numbers.
+    /// Which quarter of the sequence number space our RTP stream was in at the last checkpoint.
     rtp_quadrant: u8,
     /// The announcement that the caller has left, if one is to be played.
     pub(super) late_notice: LateNotice,
@@ -339,8 +339,8 @@ impl LegEntry {
         self.far_end.routability = routability;
         self.unacked_permit.take_if(|_| routability == ReturnRoutability::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
-            // A connection lost in a failover is replaced by the far end's Contact address, which is not its media
-            // source if it is behind NAT.
+            // After a failover, a lost connection is replaced by the far end's Contact address. Keep the old host in
+            // that case: behind NAT, the Contact is not where its media comes from.
             let flow = dialog.flow;
             let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
             if !(is_unconnected && self.resumed_at.is_some()) {
@@ -456,8 +456,8 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     flush_backlog(shared, leg, entry);
 }
 
-/// Reports a new checkpoint with the active session: after the far end has answered our offer, and after we rejected a
-/// change that may still be committed.
+/// Reports a new checkpoint with the active session. It is needed after the far end answers our offer, and after we
+/// reject a re-INVITE whose change may still get committed.
 fn report_session_update(shared: &Shared, leg: LegId) {
     let event = shared.legs.with_entry(leg, |entry| {
         // The stored INVITE has only the initial offer and answer, so the dialog is checkpointed from now on.
@@ -495,7 +495,8 @@ fn on_answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             Err((Cause::NO_CODEC, reason))
         }
     };
-    // The SDP answer of a continued leg may have gone to the previous owner; the re-INVITE obtains a new one.
+    // If the leg kept ringing across a failover, its SDP answer may have gone to the previous owner. A re-INVITE then
+    // obtains a new one, so an unusable answer is not fatal.
     let is_continued = continued_invite::on_answered(shared, leg);
     if !is_continued && let Err((cause, reason)) = accepted {
         info!(%leg, %reason, "unacceptable SDP answer");

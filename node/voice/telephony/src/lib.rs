@@ -67,7 +67,8 @@ use crate::security::{bans, extension_limits, failed_logins, guests, return_rout
 use crate::signalling::leg_events;
 use crate::trunk::{dns, missing_ack, registration, rejection_alarms, return_route, tls, unknown_did, unknown_source};
 
-/// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
+/// A factory for state machines. It is injected at startup, so that this crate need not be rebuilt when the state
+/// machine's logic changes.
 pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
 
 pub struct TelephonyDeps {
@@ -123,7 +124,7 @@ pub struct Shared {
     pub limiter: CallLimiter,
     /// Limits new calls that are waiting for their commit.
     pub pending_calls: ArrivalLimiter,
-    /// A separate limit for registrations, so that neither starves the other.
+    /// The same limit for registrations. It is separate, so that calls and registrations cannot starve each other.
     pub pending_registrations: ArrivalLimiter,
     /// Replay protection for digest authentication.
     pub verifier: Verifier,
@@ -193,7 +194,8 @@ pub struct Shared {
     endpoint: std::sync::OnceLock<Endpoint>,
     /// Call actors; set before any address is bound.
     call_registry: std::sync::OnceLock<CallRegistry>,
-    /// True for the [`survivability`] instance, whose state and commands are private to this node.
+    /// True for the [`survivability`] instance, which handles emergency calls without quorum. Its state and commands
+    /// are not replicated.
     is_local: bool,
     /// Set on the replicated instance, before any address is bound.
     survivability: std::sync::OnceLock<Survivability>,

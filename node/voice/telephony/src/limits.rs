@@ -62,7 +62,8 @@ pub const EXTENSION_CALLS_BURST: u32 = 100;
 /// Refill interval for `EXTENSION_SUBSCRIBES_BURST`.
 pub const EXTENSION_SUBSCRIBE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A source that stays within this burst may also use the reserved last quarter of an extension's rate limit.
+/// The per-source burst size. The last quarter of an extension's rate limit is reserved for sources that stay within
+/// it.
 pub const EXTENSION_SOURCE_BURST: u32 = 5;
 
 /// The per-source refill interval, as a multiple of the extension's.
@@ -180,8 +181,10 @@ pub const BOT_DIGITS: usize = 256;
 /// The mean µ-law magnitude above which a frame counts as speech: about -40 dBFS.
 pub const BOT_SPEECH_LEVEL: usize = 24;
 
-/// Speech extends `first_audio_s` to at most this multiple, since it may be noise.
+/// Caller speech pauses a bot's `first_audio_s` timer, but extends it to at most this multiple, since the speech may
+/// really be noise.
 pub const BOT_SPEECH_FACTOR: u64 = 5;
 
-/// A write or ping may take this multiple of `timeout_s`: simple bots stop reading during a lookup.
+/// A WebSocket write or ping may take this multiple of `timeout_s`, because simple bots stop reading while they perform
+/// a lookup.
 pub const STREAM_STALL_FACTOR: u32 = 4;

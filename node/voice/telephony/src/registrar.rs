@@ -58,11 +58,11 @@ const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, defaul
 /// phones reconnect only when their registration expires. Browsers keep [`TCP_EXPIRES_S`]: they reconnect immediately,
 /// and throttle a background tab's timers to once a minute.
 const TCP_EXPIRES_SHORT_S: u32 = 30;
-/// Refreshes from this many phones cost 10 % of one CPU across the cluster. Ten thousand would take a whole CPU instead
-/// of half.
+/// The number of registered extensions up to which the short expiry is used. Refreshes from this many phones cost 10 %
+/// of one CPU across the cluster; with ten thousand, the short expiry would cost a whole CPU instead of half of one.
 const SHORT_EXPIRY_REGISTRATIONS_MAX: usize = 1_000;
 
-/// UDP has no connection, and browsers manage their own.
+/// True for TCP and TLS. WebSocket is excluded, because browsers manage their connections themselves.
 fn is_tcp_or_tls(protocol: Protocol) -> bool {
     protocol.is_reliable() && !protocol.is_websocket()
 }

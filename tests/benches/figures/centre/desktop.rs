@@ -1,4 +1,5 @@
-//! The requests of a voice agent's desktop with its default tab open, without the cost of a browser.
+//! Simulates voice agents' desktops: sends the HTTP requests of a desktop with its default tab open, without the cost
+//! of running a browser.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -19,7 +20,8 @@ const POLL: Duration = Duration::from_secs(2);
 const PRESENCE: Duration = Duration::from_secs(5);
 const DISCOVERY: Duration = Duration::from_secs(60);
 
-/// The desktop code that this module mirrors. A change there fails the benchmark until it is mirrored here.
+/// Snippets of the desktop's JavaScript that this simulation mirrors. If one of them changes, the benchmark fails until
+/// this module is updated to match.
 const MIRRORED: [(&str, &str); 11] = [
     ("agent.js", "DISCOVERY_MS = 60_000;"),
     ("agent.js", "[link.learnNodes(), loadFaxLines()]"),

@@ -1,4 +1,4 @@
-//! The same contact centre on Strowger and on Asterisk.
+//! Sets up the same contact centre on Strowger and on Asterisk.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -73,7 +73,8 @@ impl Centre {
     }
 
     fn new(server: Server, agents: u32, desktops: Desktops, recordings: Recordings) -> Self {
-        // The phones' threads inherit this priority. If they starved, the server would be offered less audio.
+        // The phones' threads inherit this raised priority. If they were starved of CPU, they would send the server
+        // less audio.
         let is_raised = rustix::process::nice(PHONES_NICE).is_ok();
         let phones = CallLoad::start(Options { number: None, srtp: Some((SRTP.key, SRTP.sender)) });
         if is_raised {

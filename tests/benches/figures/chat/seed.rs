@@ -1,4 +1,5 @@
-//! Seeds closed chats offline: the real `apply` runs once, and its history rows are copied into each stopped node.
+//! Seeds closed chats while the cluster is stopped. The real state machine generates the history rows once, and they
+//! are then copied into each node's store.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,8 +23,10 @@ const BATCH_SIZE: usize = 2_500;
 const TABLES: [Table; 3] = [Table::ClosedConversation, Table::ConversationMessage, Table::ConversationIndex];
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// Restarts the cluster with `count` closed chats, indexed for search. Their ids derive from the next log indexes, so
-/// the caller must commit the returned number of entries before it opens a chat.
+/// Restarts the cluster with `count` closed chats, indexed for search.
+///
+/// The ids of these chats derive from log indexes that the cluster has not used yet. To avoid id collisions, the caller
+/// must commit the returned number of log entries before it opens a chat.
 pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
     let directories: [PathBuf; 3] = [1, 2, 3].map(|node| {
         cluster.terminate(node);
@@ -90,7 +93,7 @@ fn visitor_message(n: usize) -> ConversationChange {
 
 fn entry(index: u64, changes: Vec<ConversationChange>) -> LogEntry {
     let proposals = (index * BATCH_SIZE as u64..).zip(changes).map(|(sequence, change)| Proposal {
-        // A node ID that no daemon has, or the daemon's requests would be treated as duplicates.
+        // Uses a node ID that no daemon has. Otherwise that daemon's own requests would be treated as duplicates.
         request: RequestId { node: 4, incarnation: 1, sequence },
         command: encode_command(&Command::Conversation { tenant: "demo".into(), change: Box::new(change) }),
     });

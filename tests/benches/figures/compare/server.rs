@@ -19,7 +19,7 @@ use strowger_tests::resource_usage;
 use crate::workload::includes;
 use crate::{REGISTRATIONS, extension, write_users};
 
-/// The peer's address, matching `machines/figures.cfg`.
+/// The SIP address of Asterisk or Kamailio. It must match `machines/figures.cfg`.
 const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41)), 5_060);
 /// Makes jemalloc print summary stats after each MiB allocated. Works with any build of the daemon.
 const MALLOC_CONF: &str = "stats_interval:1048576,stats_interval_opts:gdablxeh";
@@ -71,7 +71,8 @@ pub struct Usage {
 }
 
 impl Subject {
-    /// The selected peers and their names. If one is missing, the section is not published.
+    /// The selected third-party servers and their names. Unless both are available and selected, the section is not
+    /// published.
     pub fn peers() -> Vec<(&'static str, Self)> {
         let mut peers = Vec::new();
         if includes("asterisk") {
@@ -213,7 +214,7 @@ fn has_counters() -> bool {
     setting("COUNTERS").is_some()
 }
 
-/// The `nrequests` column of jemalloc's latest summary.
+/// A node's allocation count: the `nrequests` column of the latest jemalloc summary in its log.
 fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
     let path = cluster.dir().join(format!("n{node}/log/start.log"));
     let log = std::fs::read_to_string(path).ok()?;

@@ -8,12 +8,14 @@ use serde::de::{
     Visitor,
 };
 
-/// Deeper than any of our types. Beyond this depth, a recursive type is generated empty.
+/// A recursion limit that exceeds the nesting depth of all our types. Beyond it, options and collections are generated
+/// empty.
 const DEPTH_MAX: usize = 48;
 /// The placeholder for a part that has not been explored.
 const UNKNOWN: &str = "…";
 
-/// The fields of a Raft membership. openraft refuses a voter without a node, so the key in `nodes` repeats the voter.
+/// The field names that identify a Raft membership. openraft rejects a voter that is missing from `nodes`, so the
+/// generated key in `nodes` must equal the voter's ID.
 const MEMBERSHIP: &[&str] = &["configs", "nodes"];
 
 type Variants = &'static [&'static str];
@@ -212,8 +214,8 @@ macro_rules! numbers {
 impl<'de> Deserializer<'de> for Generator<'_> {
     type Error = Error;
 
-    // Small numbers, so that they are also valid lengths of address prefixes. Wider types take
-    // several bytes.
+    // Generated numbers are small, so that 8-bit values are also valid IP prefix lengths. Wider types have a larger
+    // range, whose values can encode to several bytes.
     numbers! {
         deserialize_u8 visit_u8 u8 "u8" 24,
         deserialize_i8 visit_i8 i8 "i8" 24,
@@ -274,7 +276,7 @@ impl<'de> Deserializer<'de> for Generator<'_> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        // Our encoding has the same form for bytes and for a list of them.
+        // Our encoding represents a byte string and a list of bytes identically.
         self.deserialize_seq(visitor)
     }
 

@@ -1,13 +1,15 @@
-//! Frozen encodings: the formats of the logs, rows and messages of running clusters.
+//! Compatibility checks for the encodings of the log entries, rows and messages that running clusters store and
+//! exchange.
 //!
-//! A type is described by deserializing synthetic values of it (see `explorer`): every field and variant with its type,
-//! recursively, and the bytes of one sample per variant. The descriptions are checked in as one listing per feature
-//! level. The rules for any record that a released version may have written:
+//! The `explorer` module describes a type by deserializing synthetic values of it. The description lists every field
+//! and variant with its type, recursively, and the bytes of one sample per variant. Descriptions are checked in as one
+//! listing per feature level. These rules apply to any record that a released version may have written:
 //!
 //! - Its fields and variants keep their names and types.
 //! - A new field is optional, and is omitted while it has its default. An older value then round-trips to the same
 //!   bytes, which matters because nodes compare hashes of them.
-//! - Every addition belongs to the open feature level. The files of sealed levels ([`releases`]) are never written.
+//! - Every addition belongs to the open (unreleased) feature level. The listings of sealed levels ([`releases`]) are
+//!   never rewritten.
 //!
 //! This does not check the meaning of values, nor which version may write them.
 
@@ -171,8 +173,8 @@ impl Listing {
     }
 }
 
-/// The names in the listings in `dir` that need a declared level, each with the level that first lists it: every
-/// variant, and the fields that level `fields_from` or a later one adds to an older type.
+/// Maps each variant and field that must declare a feature level to the level whose listing in `dir` first contains it.
+/// This covers all variants, and fields added to an existing type at level `fields_from` or later.
 pub fn recorded_levels(dir: &Path, fields_from: u32) -> BTreeMap<String, u32> {
     let (mut owners, mut names) = (BTreeMap::new(), BTreeMap::new());
     for level in (1..).take_while(|level| file(dir, *level).exists()) {
@@ -204,8 +206,9 @@ fn read(file: &Path) -> BTreeSet<String> {
     text.lines().skip(1).map(with_valid_membership).collect()
 }
 
-/// The sealed samples give a Raft membership's one voter and one node different ids. No cluster ever stored that, and
-/// openraft refuses to read it, so the node gets the voter's id.
+/// Repairs a sample that contains a Raft membership. In the sealed listings, its only voter and its only node have
+/// different IDs. No real cluster stored such a value and openraft refuses to decode it, so the node's ID is replaced
+/// with the voter's.
 fn with_valid_membership(line: &str) -> String {
     let (configs, nodes) = (hex(b"\xa7configs\x91\x91"), hex(b"\xa5nodes\x81"));
     let mut line = line.to_owned();

@@ -36,7 +36,7 @@ pub fn sealed_level() -> u32 {
     all().iter().map(|release| release.level).max().unwrap_or(0)
 }
 
-/// Whether `level` is closed to further recording.
+/// Whether `level` has been released, so that its listings and fixtures may no longer change.
 pub fn is_sealed(level: u32) -> bool {
     level <= sealed_level()
 }

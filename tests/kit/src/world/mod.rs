@@ -99,7 +99,8 @@ pub struct World {
     pub arrived: Vec<CallId>,
     /// Authenticated calls rejected on arrival; each leaves a CDR.
     pub refused: usize,
-    /// Check invariants every this many entries; 0 disables both them and the reference dispatcher.
+    /// The number of log entries between invariant checks. 0 disables these checks and the comparison with the
+    /// reference dispatcher.
     pub check_every: u64,
     /// The number of offers checked against the reference dispatcher.
     pub assigned: usize,
@@ -156,7 +157,8 @@ impl World {
         Self::with_check_interval(site, 1)
     }
 
-    /// As [`World::with_site`], for a site too large to be compared with the reference.
+    /// As [`World::with_site`], without invariant or reference dispatcher checks, for sites that are too large for
+    /// them.
     pub fn with_site_unchecked(site: Site) -> Self {
         Self::with_check_interval(site, 0)
     }
@@ -567,7 +569,7 @@ impl World {
             let row = self.state(|state| state.calls.get(&call).cloned());
             let state = self.replica.state.read();
             let observed = self.observed.entry(call).or_default();
-            // A leg that has joined another call is reconciled there.
+            // A leg that has moved to another call is reconciled as part of that call.
             let is_here = |leg: &LegId| state.joined_call(*leg).is_none_or(|other| other == call);
             observed.legs.retain(|leg, _| is_here(leg));
             drop(state);

@@ -1,8 +1,8 @@
-//! A slow, straightforward reference dispatcher, which derives from the rows and the site alone which agent may be
-//! offered which caller, and in what order. Each entry's offers are checked against it in the order they were made, and
-//! afterwards no caller may be waiting while an eligible agent is ready.
+//! A slow, straightforward reference implementation of ACD dispatch, used as a test oracle.
 //!
-//! It does not use the pools or orderings that the state maintains.
+//! From the rows and the site alone, it derives which agent may be offered which caller, and in what order. The offers
+//! made by each log entry are checked against it in order. Afterwards, no caller may be waiting while an eligible agent
+//! is ready. It does not use the agent pools or orderings that the state machine maintains.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use strowger_state::State;
 
 type AgentKey = (TenantId, AgentId);
 
-/// The state that the check needs from before an entry.
+/// The state before a log entry, which [`Snapshot::check`] compares with the state after it.
 pub struct Snapshot {
     /// The agents with a pending offer, by call.
     offers: BTreeMap<CallId, Vec<AgentId>>,
@@ -127,7 +127,7 @@ impl Snapshot {
     }
 
     /// Checks the state after a single-command entry against the dispatch rules, and returns how many offers the entry
-    /// made. The command may have ended the wrap-up or pause of `freed`.
+    /// made. `freed` is the agent whose wrap-up or pause the command may have ended.
     pub fn check(&self, state: &State, freed: Option<&AgentId>) -> usize {
         let assignments = self.new_assignments(state);
         let now = state.meta.now.0;
@@ -183,7 +183,8 @@ impl Snapshot {
                 }
             }
             if current.item.preferred == Some(&current.agent.1) {
-                // The row no longer says whether the caller waited for this agent.
+                // Skip the ranking check: after the offer, the row no longer shows whether the caller was reserved for
+                // this preferred agent.
                 continue;
             }
             let penalty = |agent: &AgentKey| {
@@ -346,7 +347,7 @@ fn late_agents(state: &State, call: &CallRow) -> Vec<(AgentKey, LegId)> {
             && call.agent.as_ref() != Some(agent)
         {
             let key = (call.tenant.clone(), agent.clone());
-            // The agent of an agent-first callback is talking, not late.
+            // In an agent-first callback, an agent who has answered is in the talking state, and is not a late answer.
             let row = state.agents.get(&key);
             if row.is_some_and(|row| row.activity == AgentActivity::Offered(call.id)) {
                 late.push((key, leg.id));
@@ -360,7 +361,7 @@ fn agent_counters(row: &AgentRow) -> AgentCounters {
     (row.missed, row.calls, row.talk_ms)
 }
 
-/// No agent has legs in two calls, and an agent's activity names the call of their leg.
+/// Checks that no agent has legs in two calls, and that each agent's activity refers to the call that has their leg.
 fn check_one_call_per_agent(state: &State) {
     for call in state.calls.values() {
         for leg in call.legs.iter().filter(|leg| leg.is_live()) {
@@ -432,7 +433,7 @@ fn needs_agent(call: &CallRow) -> bool {
 
 /// Whether the agent matches by skills, queues and teams, given the relaxation steps reached.
 fn matches_queue(site: &Site, work_item: &WorkItem<'_>, spec: &QueueSpec, agent: &AgentSpec) -> bool {
-    // A callback keeps its caller's step, even if the queue now has fewer steps.
+    // A callback keeps the relaxation step that its caller had reached, even if the queue now has fewer steps.
     let steps = &spec.relax[..work_item.step.min(spec.relax.len())];
     let mut rule = &spec.skills;
     let mut is_member = agent.queues.contains(work_item.queue);

@@ -1,5 +1,6 @@
-//! The driver that the real connector actor runs. It follows the protocol of `node/background/src/channels` without
-//! sockets: commit before acknowledging, and claim, send, settle.
+//! The simulated driver behind the real connector actor. It follows the protocol of `node/background/src/channels`
+//! without sockets. An inbound message is committed before it is acknowledged. An outbound message is claimed, then
+//! sent, and then its result is committed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,7 +98,8 @@ impl Connection {
         read::message(&world.nodes.get(&self.handle.node)?.disk, id)?.content.envelope.cc.pop()
     }
 
-    /// Every other SMS is multipart. The receipt for its first part may arrive before the last part is sent.
+    /// Sends the first part of a multipart SMS; every second SMS is multipart. The receipt for that part may arrive
+    /// before the last part is sent.
     async fn send_leading_part(&self, id: MessageId) -> Option<()> {
         let has_level = self.handle.with(|process| process.state.read().has_level(3))?;
         if !has_level || self.account.medium() != Medium::Sms || id.seq.is_multiple_of(2) {

@@ -44,7 +44,8 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         _ if !row.is_active() => Action::Accept,
         0..5 => Action::ToQueue("all".into()),
         5..25 => Action::Draft(MessageContent::text(text)),
-        // Inline uploads continue at level 3, like one that was in progress when the level was raised.
+        // Some uploads still use the inline format at level 3, as one would that was in progress when the level was
+        // raised.
         25..34 if state.has_level(3) => return upload_file(world, node, row, &text),
         25..35 => return Some(upload_inline(row, text)),
         35..55 if state.has_level(3) && !row.is_live_chat() => hand_off(world, state, row)?,
@@ -85,7 +86,8 @@ fn hand_off(world: &mut World, state: &State, row: &ConversationRow) -> Option<A
     })
 }
 
-/// True if its timeout may outlast the run. That includes a snooze, after a clock step.
+/// True if a conversation waits on a timeout that may expire after the run ends. Even a short snooze can do so after a
+/// clock step.
 fn is_dormant(row: &ConversationRow) -> bool {
     matches!(row.state(), "pending" | "snoozed" | "assigned")
 }
@@ -100,7 +102,8 @@ fn wake_dormant(world: &mut World, state: &State) -> Option<Change> {
     Some(Change::Act { id: row.id, agent: None, action })
 }
 
-/// The next step of an upload. On stale rows, it completes or aborts one that has already ended.
+/// The next step of a file upload. If the node's rows are stale, this may complete or abort an upload that has already
+/// ended.
 fn upload_file(world: &mut World, node: u64, row: &ConversationRow, text: &str) -> Option<Change> {
     let stored = world.nodes.get(&node)?.disk.scan(Table::Attachment, &[], None, usize::MAX);
     let reserved =

@@ -27,7 +27,7 @@ pub struct Providers {
 }
 
 impl Providers {
-    /// A unique text with a customer's marker.
+    /// A unique text that contains the customer's id, so that the erasure check can find it.
     pub fn unique_text(&mut self, customer: u64) -> String {
         self.serial += 1;
         format!("text {} about {}", self.serial, site::id(customer))
@@ -42,8 +42,8 @@ impl Providers {
 }
 
 impl World {
-    /// Generates a customer message. A chat message is returned, since the widget posts it to a node; others join the
-    /// backlog.
+    /// Generates a message from a customer. A chat message is returned, because the chat widget posts it directly to a
+    /// node. Other messages go into the provider's backlog for a connector to fetch.
     pub(super) fn generate_inbound_message(&mut self, state: &State) -> Option<ConversationChange> {
         let (customer, medium) = (self.any_customer(), *self.rng.pick(&MEDIA)?);
         let text = self.providers.unique_text(customer);

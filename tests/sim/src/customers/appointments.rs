@@ -1,4 +1,5 @@
-//! Agents compete for the slots of one station, and skip the required fields of unknown callers.
+//! Appointments and required fields: agents compete to book the slots of one service station, and skip the required
+//! customer fields for unknown callers.
 
 use std::collections::BTreeSet;
 

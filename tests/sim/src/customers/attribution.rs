@@ -1,4 +1,5 @@
-//! Transfers between agents and outcomes set by an integration, and the check that every agent is attributed.
+//! Generates transfers between agents and outcomes set by an integration, and checks that each call is attributed to
+//! every agent who handled it.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, LegRole};
@@ -28,7 +29,8 @@ pub fn act_on_call(world: &mut World, state: &State) -> Option<Command> {
     Some(Command::Act { id: String::new(), tenant: tenant(), action })
 }
 
-/// Every agent who talked after a transfer is attributed, and a campaign's queue never counts as entered.
+/// Checks that a call is attributed to every agent who talked after a transfer, and that a campaign call is never
+/// counted in a queue's inbound statistics.
 pub fn check(cdr: &CdrRow) -> Result<(), String> {
     let transferred_at = cdr.transfers.first().map(|transfer| transfer.at);
     let talk_segments = cdr

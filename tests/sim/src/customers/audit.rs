@@ -169,8 +169,8 @@ impl<'w> Audit<'w> {
         Ok(())
     }
 
-    /// Each CDR with a customer has exactly one matching interaction, unless the customer was never dialled. A caller
-    /// with a customer's number is identified as that customer.
+    /// Checks that each CDR with a customer has exactly one matching interaction, unless the customer was never
+    /// dialled, and that calls from a customer's number are attributed to that customer.
     fn check_interactions(&self) -> Result<(), String> {
         let mut interactions: Vec<Interaction> = read_table(self.disk, Table::Interaction);
         interactions.retain(|interaction| !matches!(interaction.channel, Channel::Digital(_) | Channel::Visit));
@@ -178,11 +178,13 @@ impl<'w> Audit<'w> {
             let cdr = interaction.call.and_then(|call| self.cdrs.get(&call));
             let expected = cdr.and_then(|cdr| {
                 let mut expected = Interaction::from_cdr(interaction.id, cdr)?;
-                // A requeued call has two waits. Level 1 stores the last, and later levels the first.
+                // A requeued call has two waits. At feature level 1 the interaction stores the last wait, and at later
+                // levels the first.
                 if self.first_level > 1 || expected.wait_ms != interaction.wait_ms {
                     expected.wait_ms = cdr.first_wait().map_or(0, |wait| wait.ms);
                 }
-                // Only the interaction references a voicemail. If an agent answered first, its channel remains a call.
+                // The CDR does not reference the voicemail, so take that from the interaction. The channel is voicemail
+                // unless an agent answered first.
                 expected.voicemail = interaction.voicemail;
                 if interaction.voicemail.is_some() && expected.agent.is_none() {
                     expected.channel = Channel::Voicemail;
@@ -212,7 +214,8 @@ impl<'w> Audit<'w> {
         Ok(())
     }
 
-    /// Each call dialled for a task is one of its attempts, unless refunded, and the attempt matches the CDR.
+    /// Checks that every call dialled for a task is recorded as one of its attempts, unless the attempt was refunded,
+    /// and that each attempt matches its CDR.
     fn check_attempts(&self) -> Result<(), String> {
         let mut recorded = 0;
         for task in &self.tasks {
@@ -257,7 +260,7 @@ impl<'w> Audit<'w> {
         for row in self.state.campaigns.values() {
             let mut expected = counts.get(&row.name).copied().unwrap_or_default();
             if !self.oracle.erased.is_empty() {
-                // Erased tasks still count, as ended ones.
+                // Erased tasks are gone from the table, but the campaign still counts them as ended.
                 expected.done = expected.done.max(row.counts.done);
                 expected.do_not_call = expected.do_not_call.max(row.counts.do_not_call);
                 expected.reached = expected.reached.max(row.counts.reached);

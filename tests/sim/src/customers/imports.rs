@@ -51,7 +51,8 @@ pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
     Some(CrmChange::ImportWithDnc(Box::new(agent_actions::single_batch(&import, rows.collect())), vec![flagged]))
 }
 
-/// An undo leaves only the changes that it lists as skipped, overwrites no later edit, and deletes no real customer.
+/// Checks that an undo reverts every change except those that it lists as skipped, overwrites no later edit, and
+/// deletes no real customer.
 pub fn check(disk: &Disk, oracle: &Oracle, real_customers: u64) -> Result<(), String> {
     let customers: Vec<Customer> = read_table(disk, Table::Customer);
     let dnc: Vec<OptOut> = read_table(disk, Table::OptOut);

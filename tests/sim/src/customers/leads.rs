@@ -31,10 +31,10 @@ const PHONES: u64 = 3;
 const PEOPLE: u64 = 3;
 const NEW_PERSON_MS: u64 = 30_000;
 
-/// The checker's observed state.
+/// What the `forbidden-call` check remembers about earlier lead calls.
 #[derive(Debug, Default)]
 pub struct LeadCalls {
-    /// A CDR is rewritten with each late outcome, but checked only once.
+    /// Calls already checked. A CDR is rewritten whenever a late outcome arrives, but must be checked only once.
     checked: BTreeSet<CallId>,
     /// Non-refundable calls per person.
     attempts: BTreeMap<u64, u32>,

@@ -1,5 +1,6 @@
-//! Tracks committed customer commands independently of the rows, and checks each campaign call: no number is dialled
-//! after an opt-out, outside calling hours, too often, or twice concurrently.
+//! The test oracle for customers. It tracks committed customer commands independently of the stored rows, and checks
+//! each campaign call: no number may be dialled after an opt-out, outside calling hours, too often, or twice
+//! concurrently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -80,7 +81,7 @@ impl World {
             self.oracle.track(&self.plan, &command, &reply, state);
         }
         for call in state.calls.values() {
-            // The pacer's calls appear in no reply.
+            // Calls placed by the predictive pacer appear in no reply, so they are discovered in the state.
             if let Some(status) = call.predictive_status()
                 && self.arrived.insert(call.id, call.id.index()).is_none()
                 && status != PredictiveCallStatus::Reserved
@@ -175,7 +176,8 @@ impl Oracle {
                 self.attempts.remove(&task.id);
             }
         }
-        // A run of identical results refunds calls of any status.
+        // When the breaker opens because many calls in a row had the same status, those calls are refunded whatever
+        // that status was.
         let outage = state.trunk_outage(&(tenant(), "out".into()));
         if outage.is_some_and(|open| open.run_status.is_some()) {
             self.attempts.clear();
@@ -217,7 +219,8 @@ impl Oracle {
         self.dials += 1;
         let attempts = self.attempts.entry(task.id).or_default();
         *attempts += 1;
-        // Other campaigns are exempt: a new callback promise resets the count, and so does a recycle.
+        // The attempt limit is checked only for these campaigns. In the others, a new callback promise or a list
+        // recycle resets the count.
         let is_limited = [site::MANUAL_CAMPAIGN, site::PREDICTIVE].contains(&task.campaign.as_str());
         let opted_out_at = self.opted_out.get(&task.number);
         let reason = if opted_out_at.is_some_and(|since| *since < at) {

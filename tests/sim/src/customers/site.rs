@@ -25,7 +25,8 @@ pub const MANUAL_CAMPAIGN: &str = "check";
 pub const CALLBACK_CAMPAIGN: &str = "call-backs";
 /// The predictive campaign, paced by its queue's actor.
 pub const PREDICTIVE: &str = "predictive";
-/// The predictive campaign's abandon limit. At the default 3 %, a short run would never earn a surplus call.
+/// The predictive campaign's abandon rate limit. At the default 3 %, a short run would never answer enough calls for
+/// the pacer to dial more calls than there are free agents.
 pub const ABANDON_PERCENT: u32 = 50;
 /// The subject prefix of every conversation.
 pub const SUBJECT: &str = "enquiry";
@@ -204,7 +205,7 @@ pub(super) fn campaign(position: u32, mode: DiallingMode) -> CampaignSpec {
     }
 }
 
-/// No rule depends on time, so an inactive customer never changes segments.
+/// The segment rules. None depends on time, so a customer without activity never changes segments.
 fn segments(version: u64) -> Vec<SegmentSpec> {
     let segment = |name: &str, when: &str| SegmentSpec {
         name: name.to_owned(),

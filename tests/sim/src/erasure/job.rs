@@ -1,6 +1,8 @@
-//! The background jobs of `node/background/src/gdpr`: the leader searches the tables, and every node confirms its wipe.
+//! Models the erasure jobs of `node/background/src/gdpr`: the leader searches the tables for the person's data, and
+//! every node confirms that it has wiped that data.
 //!
-//! A command covers only a few tables, so that faults and traffic interleave with the search as on a large site.
+//! Each command covers only a few tables, so that faults and traffic interleave with the search as they would on a
+//! large site.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Finds a person in raw bytes. It knows no row type, so new tables and fields are covered as they are added.
+//! Searches raw bytes for a customer's personal data. The search does not depend on row types, so it covers new tables
+//! and fields automatically.
 
 use memchr::memmem::Finder;
 use strowger_model::ports::Table;
@@ -13,8 +14,8 @@ const CONTEXT: usize = 80;
 pub struct Markers([Finder<'static>; 3]);
 
 impl Markers {
-    /// The markers are the id, which also appears in the name, addresses and all text, and the phone number, as digits
-    /// and as an integer.
+    /// Builds three markers: the customer's id, the phone number as digits, and the phone number as an integer. The id
+    /// also appears in the customer's name, addresses and all text.
     pub fn for_customer(customer: u64) -> Self {
         let (id, number) = (site::id(customer), site::number(customer));
         let (digits, integer) = (number.to_string().replace('+', ""), number.to_be_bytes());

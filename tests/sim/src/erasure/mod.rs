@@ -20,7 +20,7 @@ use crate::world::{Event, Sim, World};
 /// The longest interval between two requests, ms.
 const REQUEST_MS_MAX: u64 = 25_000;
 
-/// The erasure of one customer, who stops calling and writing with the request.
+/// The erasure of one customer. That customer stops calling and writing as soon as it is requested.
 pub struct Erasure {
     markers: Markers,
     /// Set once the request is committed.
@@ -61,7 +61,8 @@ impl World {
     /// Prefers customers in a call or conversation, whose erasure races with that work.
     fn choose_data_subject(&mut self, state: &State) -> Option<u64> {
         let has_enough = self.erasures.len() as u64 >= self.plan.customers / 4;
-        // A sealed feature level keeps its bugs, so erase only at the current one.
+        // Erase only at the current feature level. Older levels are sealed, so their known erasure bugs cannot be
+        // fixed.
         if self.is_settling || has_enough || !self.oracle.is_imported || !state.has_level(FEATURE_LEVEL) {
             return None;
         }

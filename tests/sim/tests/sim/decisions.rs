@@ -1,7 +1,7 @@
-//! The state machine still makes the recorded decisions for its golden log.
+//! Checks that the state machine still makes the recorded decisions for its golden log.
 //!
-//! The log belongs to a sealed feature level, so it is never re-recorded: gate an intended difference on the open
-//! level. `make decisions FROM=COMMIT` compares many more logs.
+//! The log belongs to a sealed feature level, so it is never re-recorded. An intended change in behaviour must be gated
+//! on the feature level that is still in development. `make decisions FROM=COMMIT` compares many more logs.
 
 use strowger_sim::decisions;
 

@@ -110,7 +110,8 @@ impl Core {
         state.calls.insert(call_id.to_owned(), call);
     }
 
-    /// Uses `pump` for RTP. Such a phone stands in for hundreds, so it also gets a larger SIP receive buffer.
+    /// Uses `pump` for RTP. Such a phone simulates hundreds of real ones, so its SIP socket also gets a larger receive
+    /// buffer.
     pub fn use_rtp_pump(&self, pump: &RtpPump) {
         self.rtp_pump.get_or_init(|| pump.clone());
         if let Link::Udp(socket) = &self.link {

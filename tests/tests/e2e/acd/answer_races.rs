@@ -324,8 +324,9 @@ fn late_answer_plays_notice_to_agent() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Checks each call's events, and the statistics against them. If the machine stalls, an offer can expire before
-/// its INVITE is sent. The call is then offered again, and the caller may hang up during that offer.
+/// Checks from each call's events that every offer was either answered or missed, and that the queue statistics agree.
+/// If the machine stalls, an offer can expire before its INVITE is sent. The call is then offered again, and the caller
+/// may hang up during that offer.
 fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
     let mut events = api.events("0").expect("the event stream opens");
     let (mut histories, mut ended) = (BTreeMap::<String, String>::new(), 0);
@@ -390,7 +391,8 @@ fn answer_racing_offer_timeout_has_one_outcome() {
             let latest: BTreeMap<_, _> = ringing.map(|offer| (offer.view().peer, offer)).collect();
             (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
         });
-        // Answer around the end of the offer, which in a debug build began well before the phone rang.
+        // Answer around the time that the offer expires. Its one-second timeout starts well before the phone rings in a
+        // debug build, so most delays are shorter than that.
         let mut due: Vec<(Instant, &Call)> = offers
             .iter()
             .enumerate()

@@ -97,7 +97,8 @@ fn call(cluster: &Cluster, phone: &Phone, service: usize, number: &str) -> Call 
     call
 }
 
-/// A calls, then B. A hangs up and, after `between`, calls again through another address.
+/// Caller A joins the queue, then caller B. A hangs up and, after `between` has run, calls again through another
+/// service address. Returns the callers' numbers in the order in which they are served.
 fn redial(
     cluster: &mut Cluster,
     phones: &Phones,

@@ -14,7 +14,7 @@ use strowger_tests::sipp::{Running, Sipp};
 
 const AGENTS: usize = 50;
 const QUEUES: [&str; 4] = ["orders", "support", "billing", "gold"];
-/// Gaps that begin within this time after a kill are listed separately.
+/// The window after a node kill, in seconds. Agent idle times and double offers within it are reported separately.
 const POST_KILL_WINDOW_S: f64 = 2.0;
 /// Bounds the wait for SIPp, which never ends a call whose answer was lost.
 const SIPP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ fn agents_in(cluster: &Cluster, state: &str) -> Option<usize> {
 fn start_callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
     (0..4u16)
         .map(|queue| {
-            // The demo trusts this address, so one source may send more than a phone would.
+            // The demo site trusts this address, so it may exceed a single phone's rate limit.
             let from = SocketAddr::new(address("127.0.0.1:1").ip(), 6_092 + queue);
             Sipp::new("call", from)
                 .to(cluster.service(usize::from(queue)), &format!("400{}", queue + 1))

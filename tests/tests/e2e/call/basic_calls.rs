@@ -196,7 +196,7 @@ fn calls_fork_to_all_contacts_until_they_unregister() {
     let started = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
-    // Must beat the four seconds that a sole contact gets to respond.
+    // The 486 must not wait for the unplugged phone, whose response timeout would be four seconds.
     latency::record("busy", started.elapsed(), Duration::from_secs(3));
 
     println!("redirected to an unknown number by one phone, while the other one is unplugged");
@@ -204,7 +204,7 @@ fn calls_fork_to_all_contacts_until_they_unregister() {
     let started = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
-    // A contact that was unresponsive before gets only two seconds.
+    // The 480 must not wait for it either. It has been unresponsive before, so its timeout is now two seconds.
     latency::record("unavailable", started.elapsed(), Duration::from_secs(2));
     latency::measure(CDR_LATENCY_MAX, "the CDR names the redirect target", || {
         let rows = cluster.api(2).cdrs()?;

@@ -101,8 +101,8 @@ fn call_is_released_when_the_far_end_crashes() {
     let ringing = ringing_phone.incoming(0, DEADLINE).expect("it rings");
     eventually(DEADLINE, "the caller is probed with OPTIONS", || (vanishing_caller.options_count() > 0).then_some(()));
 
-    // Two phones restart immediately. Another stays down and refuses connections. The last one's call has not been
-    // answered yet.
+    // The crashed callee and the agent restart immediately. The baresip phone stays down and refuses connections. The
+    // caller of the ringing call and the silent caller disappear.
     let _restarted = [crashing, agent].map(|phone| restart(&cluster, phone));
     queue_call.audio().clear_samples();
     drop(dying);

@@ -202,7 +202,7 @@ fn check_bye_reaches_contact(cluster: &mut Cluster, user: &str, before_move: boo
     }
     call.hang_up();
     let hung_up = Instant::now();
-    // SIPp would send its answer on the lost connection.
+    // Check only that the BYE arrives, because SIPp would send its response on the lost connection.
     eventually(DEADLINE, "the BYE arrives", || callee.messages().contains("BYE sip:").then_some(()));
     println!("  BYE received {} ms after the hang-up", hung_up.elapsed().as_millis());
     cluster.restart(victim);

@@ -1,4 +1,5 @@
-//! Builds are distinguishable, and those with different open feature levels reject each other.
+//! Each build reports its own version, and development builds whose feature level fingerprints differ refuse to form a
+//! cluster.
 
 use std::os::unix::fs::FileExt;
 use std::process::Command;
@@ -19,7 +20,7 @@ fn node_with_mismatched_fingerprint_exits_and_raises_an_alarm() {
         return assert!(!version.contains("-dev"), "only a release has no fingerprint");
     };
 
-    // Patching a copy saves compiling a second daemon.
+    // Patch the fingerprint in a copy of the binary, which avoids compiling a second daemon.
     let other = cluster.dir().join("strowgerd");
     std::fs::copy(binaries::path("strowgerd"), &other).expect("writable directory");
     let (_, matches, _) = run(Command::new("grep").args(["-aboF", fingerprint]).arg(&other).env("LC_ALL", "C"));

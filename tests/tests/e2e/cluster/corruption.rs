@@ -35,7 +35,7 @@ pub fn flip_bit(db: &DB, family: &str, key: &[u8]) {
     db.put_cf(handle, key, value).expect("put");
 }
 
-/// Keys of log entries: group, `l`, index.
+/// The keys of the Raft log entries. Each consists of the Raft group, the byte `l`, and the log index.
 pub fn entries(db: &DB) -> Vec<Vec<u8>> {
     let mut keys = keys(db, "raft");
     keys.retain(|key| key.len() == 13 && key[4] == b'l');

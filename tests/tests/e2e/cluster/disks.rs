@@ -109,7 +109,7 @@ fn restart_with_shim(cluster: &mut Cluster, on_leader: bool, environment: &[(&st
     cluster.restart_with(node, environment);
     let leader = cluster.leader();
     if on_leader && leader != node {
-        // A leader that shuts down hands over to the first of the others.
+        // A leader that shuts down hands leadership to the lowest-numbered other node, which is node 1.
         cluster.terminate(leader);
         cluster.restart(leader);
     }
@@ -117,7 +117,8 @@ fn restart_with_shim(cluster: &mut Cluster, on_leader: bool, environment: &[(&st
     node
 }
 
-/// Injects failed (`eio`) or `torn` writes: on the leader if the fault's flag is set, otherwise on a follower.
+/// Runs one round per `(fault, on_leader)` pair. `fault` is `eio` for failed writes or `torn` for partial ones, and is
+/// injected on the leader or on a follower.
 fn check_write_faults(faults: &[(&str, bool)]) {
     let dir = tempfile::tempdir().expect("temp dir");
     let Some(library) = build_shim(dir.path()) else {

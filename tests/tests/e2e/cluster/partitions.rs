@@ -401,8 +401,9 @@ fn dialled_number(end: &Call) -> String {
     }
 }
 
-/// Limit on the 20 ms packets that a resumed process may relay for a phone that still sends to it: the last 200 ms,
-/// plus those until it learns of the failover on a busy machine. Three seconds of packets were queued.
+/// The maximum number of 20 ms packets that a thawed process may relay from a phone that still sends to it. Three
+/// seconds of packets are queued, of which it may relay the last 200 ms. The remainder allows for packets that arrive
+/// before it learns of the failover on a busy machine.
 const RELAYED_MAX: u64 = 10 + 50;
 
 /// Freezes a host that carries calls for `duration`, then thaws it. Returns each end's audio gap in ms.

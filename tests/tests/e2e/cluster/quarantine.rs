@@ -5,7 +5,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// Only a debug build of the daemon reads it.
+/// The environment variable that injects a panic. Only a debug build of the daemon reads it.
 const PANIC_POINT: &str = "STROWGER_PANIC_POINT";
 const SIGN_IN: &str = "command Act.SignIn";
 
@@ -44,7 +44,7 @@ fn panicking_command_is_quarantined_and_single_node_panic_fences_it() {
 
     let sign_out = json!({"id": "x", "type": "agent_sign_out", "agent": "a1"});
     cluster.api(healthy).post("/v1/commands", &sign_out).expect("a response");
-    // The verdict also shows that the other two nodes' hashes agree.
+    // A divergence alarm for this node also shows that the other two nodes' hashes agree.
     let alarm = wait_for_alarms(&cluster, healthy, "SW0403", 1).remove(0);
     assert!(alarm.to_string().contains(&format!("node_{victim}")), "{alarm}");
     eventually(DEADLINE, "the fenced node exits", || cluster.api(victim).get("/health/live").err());

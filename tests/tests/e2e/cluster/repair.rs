@@ -65,7 +65,8 @@ fn corrupt_sst_during_a_call_is_fenced_and_repaired() {
     let node = peer % 3 + 1;
     import(&cluster, 3_000);
     assert_consistent(&cluster);
-    // Indexing the customers after the restart would put their blocks into the cache, which hides the corruption.
+    // Let indexing finish before the restart. Afterwards it would load the customers' blocks into the cache, which
+    // would hide the corruption.
     eventually(DEADLINE, "the reporting database is current", || {
         let lag = cluster.api(node).metric("strowger_reporting_lag_seconds", &[]);
         (lag? == 0.0).then_some(())

@@ -22,7 +22,7 @@ fn call_fails_over_between_two_servers_with_a_witness() {
         cluster.api(1).list("/v1/nodes")?.pop().filter(|node| node["witness"] == true)
     });
     assert_eq!(witness["service_addresses"].as_array().map(Vec::len), Some(0));
-    // Node 3 would otherwise be node 2's first choice for replicas.
+    // Record on node 2, because it would replicate to node 3 first if that were not a witness.
     let service = service_of(&cluster, 2);
     let [caller, callee] = [("1001", 440), ("1002", 620)]
         .map(|(user, hz)| Phone::new([127, 0, 0, 82].into(), user, &cluster.password(user), hz));
@@ -57,7 +57,7 @@ fn witness_hands_leadership_to_a_server() {
             node_number(&leader["id"]).filter(|id| (*id == 1) == is_witness)
         })
     };
-    // A leader that shuts down picks the lowest node number.
+    // A leader that shuts down hands leadership to the lowest-numbered node, which is the witness.
     cluster.terminate(await_leader(false));
     await_leader(true);
     await_leader(false);

@@ -11,7 +11,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const YEAR_S: u64 = 365 * 86_400;
 
-/// Makes a call that lasts while `during` runs, checks its talk time, and returns its CDR.
+/// Places a call, runs `during` while it is connected, checks its talk time, and returns its CDR.
 fn place_call(cluster: &Cluster, during: impl FnOnce()) -> Value {
     let existing = eventually(DEADLINE, "the CDRs are listed", || cluster.api(1).cdrs());
     let phone =

@@ -156,7 +156,7 @@ fn assert_complete(fixture: &Fixture, home: &str) {
     assert_serves(fixture, home, node);
 }
 
-/// Stored credentials and configuration work, and the node leaves a consistent data directory.
+/// Asserts that the stored credentials and configuration work, and that the node leaves a consistent data directory.
 fn assert_serves(fixture: &Fixture, home: &str, node: Daemon) {
     let login = json!({"user": "sue", "password": USER_PASSWORD});
     send("POST", "/v1/login", None, &login);

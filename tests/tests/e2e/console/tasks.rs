@@ -233,7 +233,8 @@ impl Centre {
     }
 }
 
-/// The console offers everything until it knows the role. Only administrators have the audit log.
+/// Waits until a non-admin console has loaded its permissions. Until then it offers every command, so this polls until
+/// the admin-only audit log has disappeared from the command palette.
 fn await_permissions(screen: &mut Terminal) {
     screen.wait(DEADLINE, |text| text.contains("worst first")).expect("the overview");
     eventually(DEADLINE, "the permissions", || {

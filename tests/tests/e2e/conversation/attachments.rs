@@ -24,7 +24,7 @@ fn start(nodes: u8) -> Cluster {
     })
 }
 
-/// Retries across a failover.
+/// Posts a request, retrying through a failover, and returns the response body.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
     let response = eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status < 500));
     assert_eq!(response.status, 200, "{path}: {}", response.text);
@@ -97,7 +97,7 @@ fn every_kind_of_backup_restores_attachments() {
 
     cluster.restart_with(1, &offsite.variables());
     wait_archived(&api);
-    // It is deleted within one upload interval.
+    // This attachment is deleted again within one backup upload interval.
     let short_lived = Attachment::new(&api, "ben");
     let entry = api.list("/v1/nodes").expect("nodes")[0]["applied"].to_string();
     assert_success(cluster.command(&["interaction", "delete", &short_lived.conversation, "--yes"]));

@@ -21,7 +21,7 @@ fn start(chat_keys: &str) -> Cluster {
     })
 }
 
-/// Posts to node 2, which no test kills first.
+/// Posts to node 2, because the tests kill node 1.
 fn post(cluster: &Cluster, path: &str, body: &Value) -> Value {
     let response = cluster.api(2).post(path, body).expect("node 2 is up");
     assert!(response.status < 300, "{path}: {}", response.text);
@@ -32,7 +32,7 @@ fn get(cluster: &Cluster, path: &str) -> Value {
     cluster.api(2).get(path).expect("node 2 is up").json
 }
 
-/// Also connects the inbox.
+/// Connects an agent's inbox and signs the agent in.
 fn sign_in(cluster: &Cluster, agent: &str) {
     get(cluster, &format!("/v1/agents/{agent}/inbox"));
     post(cluster, "/v1/commands", &json!({"id": agent, "type": "agent_sign_in", "agent": agent}));

@@ -1,4 +1,4 @@
-//! The connector API: its contract, and the example bridge against ngIRCd.
+//! Tests the connector API's contract, and runs the example IRC bridge against an ngIRCd server.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -105,7 +105,7 @@ fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
     assert_eq!(cluster.api(1).download(&path(&stored, &file)), Ok(b"4711".to_vec()));
 }
 
-/// A bridge that deduplicates by id, as the contract requires.
+/// A mock bridge that deduplicates replies by id, as the connector API requires.
 struct Bridge {
     nodes: Vec<Api>,
     replies: Arc<Mutex<BTreeMap<String, String>>>,

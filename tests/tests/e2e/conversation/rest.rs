@@ -20,7 +20,7 @@ inside = true
 secret_file = "im.secret"
 "#;
 
-/// Retries across a failover, as the API allows.
+/// Posts a request, retrying on connection and server errors so that it succeeds across a failover.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
     let response = eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status < 500));
     assert_eq!(response.status, 200, "{path}: {}", response.text);
@@ -41,7 +41,7 @@ fn cli(cluster: &Cluster, line: &str) -> String {
     out.trim().to_owned()
 }
 
-/// Receives a message, and returns its conversation.
+/// Posts an inbound message through the connector API, and returns the id of its conversation.
 fn receive(api: &Api, from: &str) -> String {
     let body = json!({"id": "1", "from": from, "name": "安娜", "text": "我的订单呢?"});
     text(&post(&api.with_token(SECRET), "/connectors/im/messages", &body)["interaction"]).to_owned()

@@ -1,4 +1,4 @@
-//! SMS against npm's `smpp` and Kannel.
+//! The SMS channel, tested against an SMSC built on the npm package `smpp`, and against Kannel.
 
 mod gateways;
 mod smpp;
@@ -23,7 +23,7 @@ impl Drop for Process {
     }
 }
 
-/// `tests/fixtures/smsc.mjs`.
+/// The mock SMSC, which runs `tests/fixtures/smsc.mjs`.
 pub(crate) struct Smsc {
     pub(crate) port: String,
     control: Api,
@@ -42,7 +42,7 @@ impl Smsc {
         Self { port: port.to_owned(), control: Api::new(&format!("http://127.0.0.1:{control}"), ""), _process: process }
     }
 
-    /// True if the PDU was acknowledged.
+    /// Delivers an inbound SMS to the cluster. Returns true if the PDU was acknowledged.
     pub(crate) fn try_deliver(&self, user: &str, from: &str, mut pdu: Value) -> bool {
         (pdu["user"], pdu["from"]) = (json!(user), json!(from.trim_start_matches('+')));
         self.control.post("/deliver", &pdu).is_ok_and(|response| response.json == 0)
@@ -52,7 +52,7 @@ impl Smsc {
         eventually(DEADLINE, "the PDU is acknowledged", || self.try_deliver(user, from, pdu.clone()).then_some(()));
     }
 
-    /// Sets the next responses for a recipient. The last one repeats, and 0 accepts.
+    /// Scripts the SMSC's next responses for a recipient. The last response repeats indefinitely, and 0 means success.
     fn script_responses(&self, to: &str, responses: &Value) {
         self.control.post("/script", &json!([to.trim_start_matches('+'), responses])).expect("the SMSC runs");
     }
@@ -93,13 +93,13 @@ fn cli(cluster: &Cluster, args: &[&str]) -> Value {
     serde_json::from_str(&out).expect("JSON")
 }
 
-/// Returns the conversation.
+/// Sends an SMS through the CLI, and returns the id of its conversation.
 fn send(cluster: &Cluster, account: &str, to: &str, text: &str) -> String {
     let sent = cli(cluster, &["interaction", "send", &format!("sms:{account}"), text, "--to", to]);
     sent["interaction"].as_str().expect("an id").to_owned()
 }
 
-/// Waits until the messages exchanged with a number have these values in a field.
+/// Waits until the values of `field` in the messages exchanged with `number` equal `expected`, in order.
 #[track_caller]
 fn expect_messages(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Vec<Value> {
     let (api, mut messages) = (cluster.any_api(), Vec::new());

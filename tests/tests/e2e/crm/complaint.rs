@@ -1,5 +1,4 @@
-//! The demo company and the quickstart's walk-through: Anna Meyer complains, and a callback the next day resolves her
-//! case.
+//! The quickstart's walk-through on the demo data: Anna Meyer complains, and a callback the next day resolves her case.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -111,7 +110,7 @@ fn call_back(cluster: &Cluster, (phone, customer_phone): (&Phone, &Phone), (case
     });
 }
 
-/// Asserts that all sample rows were imported, and that the site's rules have been applied to them.
+/// Asserts that all demo data was imported, and that the site's campaign and segment rules have been applied to it.
 fn assert_sample_loaded(cluster: &Cluster) {
     let imports = cluster.api(1).list("/v1/imports").expect("a list");
     assert!(imports.len() > 5, "{imports:#?}");

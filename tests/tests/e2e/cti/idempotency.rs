@@ -1,4 +1,5 @@
-//! Dials that are retried with an `Idempotency-Key` while nodes are killed, counted at the carrier.
+//! Dial requests are retried with an `Idempotency-Key` while nodes are killed. The mock carrier checks that each number
+//! is called exactly once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, UdpSocket};
@@ -112,7 +113,8 @@ fn spawn_far_end(address: &str, should_answer: bool) -> Arc<Mutex<FarEnd>> {
     shared
 }
 
-/// Tries the nodes in turn. Returns the call, and how long the retries took if there were any.
+/// Sends a dial command, retrying on each node in turn. Returns the call id and, if there were retries, how long they
+/// took.
 fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duration>) {
     let (extension, to) = ((1000 + customer % BURST).to_string(), format!("9030555{customer:04}"));
     let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to,
@@ -144,7 +146,8 @@ fn await_acks(cluster: &Cluster, carrier: &Mutex<FarEnd>, count: usize) {
     );
 }
 
-/// Each round kills a node once 0 to 20 customers are ringing. They answer while the calls fail over.
+/// Each round kills a node while between 0 and 20 customers' phones are ringing. The customers answer while the calls
+/// fail over.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn thousand_retried_dials_ring_exactly_once() {

@@ -1,4 +1,5 @@
-//! The REST API from an integrator's side: a spec validator, a generated client, the manual's examples and a fuzzer.
+//! Tests the REST API as an integrator would use it: with an OpenAPI validator, a generated client, the manual's
+//! examples and a fuzzer.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -13,7 +14,7 @@ use strowger_tests::{binaries, doc_steps};
 
 use crate::failover::reinvite::assert_tone;
 
-/// Returns the tools' directory. Call it before the test enters its own network namespace.
+/// Installs the API tools and returns their directory. Call it before the test enters its own network namespace.
 fn install_tools() -> String {
     let script = binaries::repository().join("packaging/dev/api-tools.sh");
     run_ok(&mut Command::new(script))
@@ -82,7 +83,7 @@ fn certificate_passes_strict_verification() {
     let (code, _, err) = host.run("strowgerd", &["init", "--config", &host.path("node.toml")]);
     assert_eq!(code, 0, "{err}");
     let _daemon = host.start_with(&[]);
-    // The flag is the default from Python 3.13.
+    // `VERIFY_X509_STRICT` is enabled by default from Python 3.13.
     let script = format!(
         "import http.client, ssl\ncontext = ssl.create_default_context(cafile='{}')\n\
          context.verify_flags |= ssl.VERIFY_X509_STRICT\n\

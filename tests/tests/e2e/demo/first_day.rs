@@ -399,7 +399,7 @@ fn hotline_routes_known_customers_and_ignores_spoofed_numbers() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// No agent is signed in, so all callers stay queued and their positions can be checked.
+/// Runs with no agent signed in, so that all callers stay queued and their positions can be checked.
 fn spoofed_numbers_get_no_position_or_priority(cluster: &Cluster, callers: &Callers) {
     println!("a repeat caller regains their position, but only with a verified number");
     let abandoned = join_queue(cluster, &callers.regular, "4008");
@@ -429,8 +429,8 @@ fn spoofed_numbers_get_no_position_or_priority(cluster: &Cluster, callers: &Call
     wait_for_idle(cluster);
 }
 
-/// The customer is offered to their owner, a2, and other callers to a1, who has been idle longer. Both agents then
-/// answer a call, one from each queue, and put it on hold. Returns these calls.
+/// A known customer's call is offered to their account owner, a2, while other calls go to a1, who has been idle longer.
+/// Each agent then answers a call from a different queue and puts it on hold. Returns these two calls.
 fn customer_is_routed_to_owner(cluster: &Cluster, callers: &Callers, [first, second]: &[Phone; 2]) -> [Call; 2] {
     println!("the customer's owner is preferred only for a verified number");
     let call = join_queue(cluster, &callers.customer, "4008");

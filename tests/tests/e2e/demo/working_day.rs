@@ -1,5 +1,5 @@
-//! A new agent's first call, in Chromium and real terminals, with no admin token after setup: onboarding, login, IVR
-//! data, consultation, transfer and wrap-up across a node failure, and the report.
+//! A new agent's first call, in Chromium and real terminals. It covers onboarding, login, IVR data, a consultation, a
+//! transfer and wrap-up across a node failure, and the supervisor's report. The admin token is used only for setup.
 
 use std::path::Path;
 use std::process::Command;
@@ -29,7 +29,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     let toms_phone = Phone::new([127, 0, 0, 67].into(), "1001", &cluster.password("1001"), 440);
     toms_phone.set_policy(Policy::Ring);
     assert_eq!(toms_phone.register(cluster.service(1), 600), Some(200));
-    // Node 1 gets both the call and the new agent's page.
+    // Route the call through node 1, which also serves the new agent's desktop.
     let mut addresses = cluster.sip().iter().copied();
     let address = addresses.find(|address| cluster.holder(*address) == 1).expect("node 1 has an address");
 
@@ -103,7 +103,7 @@ fn set_up(cluster: &Cluster, chromium: &Path) -> Browser {
     page
 }
 
-/// Returns the console's screen with the invitation link.
+/// Adds the agent in the supervisor's console. Returns the screen text, which contains the invitation link.
 fn invite_agent(cluster: &Cluster) -> String {
     let mut console = Terminal::start(&cli(cluster, "sue", "console"), 45, 160);
     send_and_expect(&mut console, "", "main");
@@ -209,7 +209,7 @@ fn wait_for_softphone_audio(page: &mut Browser) {
     });
 }
 
-/// The CLI with only this user's stored login.
+/// Builds a CLI command that authenticates only with this user's stored login.
 fn cli(cluster: &Cluster, user: &str, line: &str) -> Command {
     let mut command = binaries::strowger();
     command.env("XDG_CONFIG_HOME", cluster.dir().join(user)).env("LC_ALL", "C.UTF-8").args(line.split(' '));

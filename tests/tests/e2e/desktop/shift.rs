@@ -1,5 +1,5 @@
-//! The agent desktop in a real browser: a shift with a call, a note, a case and a failure of the node serving the page;
-//! and the softphone.
+//! The agent desktop in a real browser. One test runs a shift with a call, a note and a case, and kills the node that
+//! serves the page. The other covers the softphone.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The desktop must fail over to another node within a second; the rest is margin for a loaded machine.
 const MAX_FAILOVER_TIME: Duration = Duration::from_millis(1_500);
-/// A call that ends immediately has no talk time, and so no wrap-up.
+/// How long test calls stay connected. A call that ends immediately has no talk time, and so no wrap-up.
 const TALK_TIME: Duration = Duration::from_secs(2);
 
 /// Opens agent a1's desktop on node 1, logging in with a token link.

@@ -10,7 +10,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::cluster::quorum_loss::service_of;
 use crate::trunk::registration;
 
-/// The first destination is unreachable, and all extensions present the same caller ID.
+/// Site config for a trunk whose first destination is unreachable. All extensions present the same caller ID on it.
 const TRUNK: &str = r#"
 [[trunk]]
 name = "telco"
@@ -85,7 +85,8 @@ fn emergency_call_and_callback_work_without_quorum() {
     answered.ended(DEADLINE).expect("the BYE is relayed");
     assert_eq!(status(&phone, "1002"), Some(503));
 
-    // The phone is registered on a dead node. One callback per address shows that no address is rebalanced away.
+    // The phone is registered on a dead node. Place one callback through each of node 1's addresses, to check later
+    // that none of them is rebalanced to another node.
     let callbacks = node1_addresses.iter().map(|address| {
         let before = phone.calls().len();
         let callback = psap.call(*address, "4008");

@@ -13,7 +13,7 @@ use crate::failover::reinvite::{assert_tone, auto_answer};
 
 const ENTITIES: [(&str, &str); 4] = [("trunk", "telco"), ("queue", "main"), ("agent", "amy"), ("agent", "bob")];
 
-/// A caller is connected to amy, while bob handles the campaign's calls.
+/// The test fixture: a caller is connected to agent amy, while agent bob handles the campaign's calls.
 struct ContactCentre {
     cluster: Cluster,
     carrier: Carrier,

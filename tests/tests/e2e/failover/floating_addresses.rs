@@ -20,7 +20,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The carrier's host.
 const CARRIER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 73, 0, 120));
-/// Longer than an address stays on the host after its daemon dies.
+/// An upper bound on how long a service address stays on a host after its daemon dies.
 const ADDRESS_EXPIRY_MAX: Duration = Duration::from_secs(8);
 
 fn site() -> Site {
@@ -338,7 +338,7 @@ fn phone_ringing_over_lost_connection_is_not_reported_busy() {
     ringing.expect("the caller gets ringback");
     cluster.power_off(victim);
     eventually(DEADLINE, "the callee gets a new INVITE", || (callee.calls().len() == 2).then_some(()));
-    // A refusal would have been committed before this registration.
+    // Use a registration as a barrier: a rejection of the call would have been committed before it.
     assert_eq!(caller.register(floating(index), 600), Some(200));
     call.hang_up();
     let status = call.ended(DEADLINE).expect("the call is cancelled").status;

@@ -17,8 +17,9 @@ use crate::failover::unresponsive_phones::assert_one_cdr;
 
 const DETECTION_MAX: Duration = Duration::from_secs(5);
 const AGENT_HZ: u32 = 620;
-/// Aligns timers to whole seconds as in a hidden tab, and records the page's WebSockets. Until `mayMove`, they all go
-/// to the page's node, which could otherwise lose the race to connect.
+/// A browser script that aligns timers to whole seconds, as in a hidden tab, and records the page's WebSockets. Until
+/// `mayMove` is set, every WebSocket connects to the node that served the page; otherwise another node could win the
+/// race to connect.
 const INSTRUMENTATION: &str = "{
     const start = setTimeout;
     window.setTimeout = (run, ms = 0, ...rest) => start(run, ms + 1000 - (Date.now() + ms) % 1000, ...rest);
@@ -37,12 +38,13 @@ fn run(cluster: &NetnsCluster, arguments: &[&str]) -> String {
     out
 }
 
-/// Agent a1's desktop and softphone are connected to node 1, in a queue call owned by node `owner`.
+/// Sets up a queue call owned by node `owner`, answered by agent a1, whose desktop and softphone are connected to
+/// node 1.
 fn browser_call(owner: u8) -> Option<(NetnsCluster, Browser, Baresip)> {
     let chromium = browser::install()?;
     let cluster = NetnsCluster::start(site().text(), &passwords())?;
     let token = run(&cluster, &["token", "create", "--role", "agent", "--agent", "a1"]);
-    // For DevTools.
+    // The DevTools connection needs the loopback address.
     ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mut page = Browser::start(&chromium, (1024, 700));
     page.eval_in_every_document(INSTRUMENTATION);
@@ -78,7 +80,8 @@ fn is_still_on_node_1(page: &mut Browser, protocol: &str) -> bool {
     )) == false
 }
 
-/// The call has audio again, the caller's BYE reaches the softphone, and the next call rings there.
+/// Asserts that the call has audio again, that the caller's BYE reaches the softphone, and that the next call rings
+/// there.
 fn assert_call_continues(cluster: &NetnsCluster, page: &mut Browser, caller: &mut Baresip) {
     eventually(DEADLINE, "the event stream fails over", || (!is_still_on_node_1(page, "strowger")).then_some(()));
     page.wait_for_text_in(DEADLINE, "#phone-state", "on call");
@@ -129,7 +132,7 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
-/// Agent a1's TLS phone is registered on node 1, in a queue call owned by node `owner`.
+/// Sets up a queue call owned by node `owner`, answered by agent a1, whose TLS phone is registered on node 1.
 fn tls_call(owner: u8) -> Option<(NetnsCluster, Baresip, Phone, Call)> {
     let cluster = NetnsCluster::start(site().agent("a2", "1002", "main").text(), &passwords())?;
     let mut agent = Baresip::start_encrypted(&Account {

@@ -16,7 +16,7 @@ use strowger_tests::sipp::{Sipp, authentication};
 
 /// On an idle machine, every service address accepts new calls within this time of a kill.
 pub(crate) const OUTAGE_MAX: Duration = Duration::from_secs(1);
-/// How long audio is observed after a kill.
+/// How long the test keeps measuring audio after a kill.
 const OBSERVATION_TIME: Duration = Duration::from_secs(4);
 
 /// Two phones in a call through one node.
@@ -346,7 +346,7 @@ fn demo_shuts_down_promptly_and_cleanly() {
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let started = Instant::now();
     assert_eq!(cluster.stop(), Some(0), "the demo exits with 0 on SIGTERM");
-    // This limit is documented, and the demo kills its nodes after 8 s.
+    // The 10 s limit is documented. The demo itself kills any node that is still running after 8 s.
     assert!(started.elapsed() <= Duration::from_secs(10), "{:?}", started.elapsed());
     for number in 1..=3 {
         let log = cluster.log(number);

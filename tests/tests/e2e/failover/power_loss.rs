@@ -1,5 +1,5 @@
-//! A host loses power without notifying its peers, which fail its calls over immediately. A host that only pauses keeps
-//! its calls.
+//! When a host loses power, its peers get no notification, but must still take over its calls immediately. A host that
+//! only pauses keeps its calls.
 //!
 //! The nodes run in network namespaces. Without the privileges for that, each test reports that it was skipped.
 

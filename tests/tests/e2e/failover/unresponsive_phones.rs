@@ -1,5 +1,5 @@
-//! Phones that accept the failover re-INVITE late or not at all: each row of the table for `takeover = "reinvite"` in
-//! docs/operators/high-availability.md.
+//! Phones that delay, reject or ignore the failover re-INVITE. The tests cover each row of the `takeover = "reinvite"`
+//! table in docs/operators/high-availability.md.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use crate::failover::reinvite::{assert_tone, auto_answer, phone, site};
 /// timeout.
 const REINVITE_DELAY: Duration = Duration::from_secs(3);
 
-/// A connected call to such a phone.
+/// A connected call to a phone that delays, rejects or ignores re-INVITEs.
 struct ConnectedCall {
     number: String,
     phone: Phone,
@@ -26,7 +26,7 @@ struct ConnectedCall {
 }
 
 impl ConnectedCall {
-    /// The call continues in a new dialog, in which the phone then hangs up.
+    /// Asserts that the phone is redialled and the call continues in the new dialog, then hangs up from that phone.
     fn assert_redialled(&self, cluster: &NetnsCluster) {
         let redial = self.phone.incoming(1, DEADLINE).expect("a second INVITE");
         assert_tone(&redial, 440, &self.number);

@@ -57,7 +57,7 @@ name = "ada"
 fields = ["intent", "summary"]
 parameters = {language = "zh"}
 "#;
-/// The tests read and answer pings only intermittently.
+/// Bot settings with relaxed timeouts, because the tests read the socket, and so answer pings, only intermittently.
 const LONG_TIMEOUTS: &str = "timeout_s = 60\nfirst_audio_s = 0\n";
 const TLS: &str = "ca_file = 'bot.pem'\n[[credential]]\nname = 'ada'\napplies_to = ['bot:ada']\n\
     header = 'X-API-Key'\nsecret_file = 'bot.secret'\n";

@@ -1,5 +1,5 @@
-//! IVR data dips into PostgreSQL and MariaDB through the SQL connector. Its config and the site config come from
-//! `docs/integrators/{lookups,sql-connector}.md`, with the addresses replaced.
+//! IVR data dips into PostgreSQL and MariaDB through the SQL connector. The connector's config and the site config come
+//! from `docs/integrators/{lookups,sql-connector}.md`, with the addresses replaced.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -15,7 +15,7 @@ use strowger_tests::{binaries, doc_steps, tone};
 /// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The tones of the prompt for a number, and of the music in the two queues that the flows route to.
+/// The tones of the prompt that asks for a number, and of the music on hold in the two queues that the flows route to.
 const PROMPT_HZ: u32 = 900;
 const PARCELS_HZ: u32 = 1_200;
 const ORDERS_HZ: u32 = 1_500;
@@ -24,7 +24,7 @@ const SECRET: &str = "geheim";
 /// The manual section that describes the connector and its config.
 const CONNECTOR_SECTION: &str = "Lookups";
 
-/// The manual's `shop` and `crm` databases.
+/// Creates the `shop` and `crm` databases described in the manual.
 const POSTGRES_SQL: &str = r"CREATE ROLE reader LOGIN;
 CREATE DATABASE shop;
 CREATE DATABASE crm;
@@ -172,8 +172,8 @@ impl Drop for SqlConnector {
     }
 }
 
-/// Calls `number`, enters `digits`, and expects the queue with this music; with `expects_speech`, a TTS announcement
-/// first.
+/// Calls `number`, enters `digits`, and expects to reach the queue whose music is `music_hz`. If `expects_speech` is
+/// set, a TTS announcement must play first.
 fn run_call(
     (cluster, caller): (&Cluster, &Phone),
     (number, digits): (&str, &str),

@@ -15,7 +15,7 @@ const ORDER_HZ: u32 = 900;
 const MENU_HZ: u32 = 1_200;
 const PROMPT_SECS: u32 = 1;
 
-/// The input timeout is 30 s, so that no prompt is repeated on timeout.
+/// The site config. Its input timeout is 30 s, so a repeated prompt can only be caused by the failover.
 const SITE: &str = r#"
 [[number]]
 number = "4000"

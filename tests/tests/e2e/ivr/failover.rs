@@ -11,7 +11,8 @@ use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-/// Detection and failover take a second. The rest is margin for the test machine.
+/// The longest allowed wait for a prompt to be replayed. Detection and failover take a second; the rest is margin for
+/// the test machine.
 const OUTAGE_MAX: Duration = Duration::from_secs(2);
 
 const MENU_HZ: u32 = 700;
@@ -203,7 +204,7 @@ fn leave_message(cluster: &Cluster, server: SocketAddr) {
     eventually(DEADLINE, "the voicemail is stored", || (message_count(cluster, "1004") == 1).then_some(()));
 }
 
-/// An agent who hangs up after a second.
+/// Signs in an agent who answers immediately and hangs up after a second.
 fn agent(cluster: &Cluster, server: SocketAddr) -> Phone {
     let (address, password) = (IpAddr::from([127, 0, 0, 99]), cluster.password("1001"));
     let agent = Phone::new(address, "1001", &password, 500);

@@ -11,19 +11,19 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp_stream::{JITTER_BUFFER, StreamStats};
 
-/// An extension is limited to 100 concurrent calls, so the callers share three.
+/// The number of callers. They share three extensions, because each is limited to 100 concurrent calls.
 const CALLERS: usize = 200;
-/// The delay between new calls: a tenth of the per-source rate limit.
+/// The delay between new calls, which keeps the call rate at a tenth of the per-source rate limit.
 const CALL_INTERVAL: Duration = Duration::from_millis(20);
-/// Each caller's DTMF input, by seconds since answer: English, then three order enquiries with the customer number. A
-/// prompt lasts several seconds, so most of these digits interrupt one.
+/// Each caller's DTMF input, with its time in seconds after the answer. The caller selects English, then makes three
+/// order enquiries with the customer number. A prompt lasts several seconds, so most of these digits interrupt one.
 const DTMF_SCRIPT: [(u64, &str); 7] =
     [(4, "1"), (9, "1"), (14, "1234"), (25, "1"), (30, "1234"), (41, "1"), (46, "1234")];
 /// The caller hangs up after this many seconds.
 const CALL_SECS: u64 = 58;
 /// Prompts per call: the two menus, and for each order an input prompt, two replies and a menu.
 const PROMPTS: u64 = 2 + 3 * 4;
-/// The minimum packets per caller: a prompt plays for more than two thirds of the call.
+/// The minimum number of RTP packets that each caller must receive. Prompts play for more than two thirds of the call.
 const PACKETS_MIN: u64 = CALL_SECS * 50 * 2 / 3;
 /// One packet in this many may arrive late, and one prompt in a hundred may stall briefly, because the phones share the
 /// CPUs with the nodes.

@@ -1,5 +1,5 @@
-//! Ten times the call rate that the cluster can serve, on two cores: the three nodes share one, and the phones use the
-//! other.
+//! Offers ten times the call rate that the cluster can serve. The test runs on two cores: the three nodes share one,
+//! and the phones use the other.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -16,12 +16,12 @@ use strowger_tests::sipp::{ResponseTime, Running, Sipp};
 const EXTENSIONS: usize = 1_000;
 /// Enough concurrent calls to keep the cluster busy without any being rejected.
 const PEAK_CONCURRENCY: u32 = 50;
-/// Calls used to measure the peak rate. They take about as long as the overload, because in a node's first seconds the
-/// store has nothing to flush and the rate is not sustainable.
+/// The number of calls used to measure the peak rate. They take about as long as the overload phase, since a shorter
+/// measurement would give an unsustainable rate: in a node's first seconds, the store has nothing to flush.
 const PEAK_CALLS: u32 = 12_000;
 /// More calls per second than any node can handle.
 const RATE_MAX: u32 = 10_000;
-/// How long ten times the peak is offered.
+/// How long the overload of ten times the peak rate lasts.
 const OVERLOAD_DURATION: Duration = Duration::from_secs(20);
 /// The minimum goodput during the overload, as a fraction of the peak.
 const GOODPUT_MIN: f64 = 0.8;
@@ -30,7 +30,7 @@ const RECOVERY_TIME: Duration = Duration::from_secs(5);
 /// A call answered later than this does not count as goodput, since the caller would have given up.
 const ANSWER_TIME_MAX_MS: f64 = 4_000.0;
 const ACTIVE_CALLS: usize = 10;
-/// The longest tolerated audio gap on connected calls. Their phones share a core with all the others.
+/// The longest tolerated audio gap on connected calls. It is generous because all the phones share one core.
 const GAP_MAX_MS: f64 = 500.0;
 
 fn address(text: &str) -> SocketAddr {

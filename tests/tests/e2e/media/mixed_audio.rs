@@ -36,7 +36,7 @@ pub(crate) fn assert_only_tones(call: &Call, expected: &[u32], unwanted: &[u32])
         let ratios = [expected, unwanted].map(|tones| tones.iter().map(ratio).collect::<Vec<f64>>());
         (samples.len(), ratios)
     };
-    // Equal tones have equal energy ratios.
+    // Tones of equal volume share the energy equally.
     let min_ratio = 0.6 / expected.len() as f64;
     let is_match = || {
         let (length, [expected, unwanted]) = measure();

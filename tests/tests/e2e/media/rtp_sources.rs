@@ -1,4 +1,4 @@
-//! RTP is exchanged only with the legitimate hosts, even if others send packets or are named in the SDP.
+//! RTP is exchanged only with a call's legitimate endpoints, even if another host sends packets or is named in the SDP.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};

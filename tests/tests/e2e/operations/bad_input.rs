@@ -26,8 +26,8 @@ fn assert_rejected(what: &str, output: &(i32, String, String), code: i32) {
 fn node_survives_sip_torture_messages() {
     let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
-    // The Via headers name hosts that do not exist. Responses go to the source address, at the
-    // port that Via gives or implies.
+    // The Via headers name hosts that do not exist, so responses go to the source address, at the Via port or its
+    // default.
     let socket = UdpSocket::bind("127.0.0.62:5060").expect("the address is free");
     socket.set_read_timeout(Some(Duration::from_millis(150))).expect("a UDP socket");
     let prober = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);

@@ -134,7 +134,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
     lookup(&cluster, "revoke");
     lookup(&cluster, "revoke");
 
-    // Stored secrets replace missing files, but only for the same recipients.
+    // If a secret file is missing, the stored secret is reused, but only if it would still be sent to the same address.
     fs::remove_file(cluster.site_dir().join("refresh.secret")).expect("written");
     assert_eq!(apply(&cluster, &site.replace("alarm.*", "alarm.raised")).0, 0);
     for (from, to, error) in [

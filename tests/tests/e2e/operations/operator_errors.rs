@@ -25,7 +25,7 @@ fn site() -> Site {
     Site::new(FailoverMode::Address, (1..=3).map(floating))
 }
 
-/// The host of the node that holds a service address, according to `node`.
+/// The host that holds a service address, as reported by `node`.
 fn holder(cluster: &NetnsCluster, node: u8, address: u8) -> Option<u8> {
     let expected = floating(address).ip().to_string();
     let status = cluster.api(node).get("/v1/cluster").ok()?.json;
@@ -345,13 +345,13 @@ fn sighup_reopens_log_and_local_cli_needs_no_setup() {
         (ready.status == 200).then_some(())
     });
 
-    // Like real nodes, these do not have the address 127.0.0.1.
+    // Use the node's own address: as in production, these nodes are not reachable at 127.0.0.1.
     let url = format!("http://{}:8080", service(2).ip());
     let (code, out, err) = cluster.local_command(2, &["--api", &url, "node", "invite"]);
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("swj1."), "{out}");
 
-    // The CLI has never run on this host before its node stops.
+    // The CLI must reach the other nodes even if it first runs on this host after the local node has stopped.
     let data = cluster.log_file(3).with_file_name("../data");
     eventually(DEADLINE, "the daemon writes the node list", || {
         let nodes = std::fs::read_to_string(data.join("admin.token.nodes")).ok()?;

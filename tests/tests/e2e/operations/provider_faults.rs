@@ -1,8 +1,8 @@
-//! Runs every job and campaign kind against the same provider faults.
+//! A fault matrix that runs every kind of job and campaign against the same faults of external providers.
 //!
-//! Each test is one row of the matrix: it runs all [`KINDS`] concurrently, each with its own provider, and reports
-//! every failing cell. Each item must end up delivered once, visibly failed, or unknown where the protocol is
-//! ambiguous.
+//! Each test is one row of the matrix: it injects one fault into all [`KINDS`] concurrently, each with its own mock
+//! provider, and reports every combination (cell) that fails. Each work item must end up delivered exactly once or
+//! visibly failed. Its state may be unknown only where the protocol leaves the outcome ambiguous.
 
 mod checks;
 mod kinds;
@@ -27,8 +27,8 @@ const STALL: Duration = Duration::from_secs(25);
 /// Time for a late duplicate to arrive.
 const GRACE: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// An SMPP rebind, or the redial of a call that was lost with its node, takes up to a minute. A bot's bad item
-/// may be redialled twice.
+/// The timeout for each phase of a test. An SMPP rebind, or the redial of a call that was lost with its node, takes up
+/// to a minute, and a call that a bot rejects may be redialled twice.
 const PHASE_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
@@ -78,7 +78,7 @@ fn survives_response_timeouts() {
 fn bad_item_does_not_block_others() {
     let mut row = Row::start(Fault::BadItem, 1);
     row.expect("before `job retry`", checks::settled);
-    // A rejected call is a result of its task, not a dead letter.
+    // Exclude voice campaigns: a rejected call is recorded as its task's result, so there is no dead letter to retry.
     row.cells.retain(|cell| !cell.kind.is_voice());
     row.recover();
     let (code, _, error) = row.workload.cluster.command(&["job", "retry", "--all"]);
@@ -121,7 +121,8 @@ fn survives_leader_failover() {
     });
 }
 
-/// Each provider recovers once its alarm has been seen, because more than five alarms of one code are merged.
+/// Runs an outage row. Each provider recovers as soon as its alarm has been seen, because the alarm list merges more
+/// than five alarms with the same code.
 fn run_outage(outage: Outage) {
     let mut row = Row::start(Fault::Outage(outage), 1);
     let since = Instant::now();
@@ -137,11 +138,11 @@ fn run_outage(outage: Outage) {
     row.finish();
 }
 
-/// Runs `action` while each provider has accepted an item, and withholds its confirmation.
+/// Runs `action` at a point where each provider has accepted an item but is still withholding its confirmation.
 fn interrupt(fault: Fault, nodes: u8, action: impl FnOnce(&mut Workload)) {
     let mut row = Row::start(fault, nodes);
     row.expect("before the fault", |cell, _| cell.victim().map(drop).ok_or_else(|| "nothing was sent".to_owned()));
-    // A call's answer is committed meanwhile.
+    // Allow time for the answer of each call to be committed.
     sleep(GRACE);
     action(&mut row.workload);
     row.recover();
@@ -159,7 +160,7 @@ impl Row {
         Self::with_kinds(KINDS.iter(), fault, nodes)
     }
 
-    /// The reduced row for `make test`, without case actions.
+    /// A shorter row for `make test`, which omits case actions.
     fn short(fault: Fault) -> Self {
         Self::with_kinds(KINDS.iter().filter(|kind| kind.source != CASE), fault, 1)
     }

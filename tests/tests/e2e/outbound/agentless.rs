@@ -33,7 +33,7 @@ pub(crate) fn start_text_campaign(cluster: &Cluster, settings: &[&str], list: &s
     run(cluster, &["task", "import", "news", file.to_str().expect("UTF-8")]);
 }
 
-/// AMD detects its 1 kHz tone as a voicemail beep.
+/// The carrier's gateway. AMD detects its 1 kHz tone as a voicemail beep.
 fn gateway() -> Phone {
     Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), "carrier", "", 1_000)
 }

@@ -1,5 +1,5 @@
-//! Answering-machine detection on synthetic audio, alone and against Asterisk's `AMD()`. Synthetic speech shows where
-//! two detectors differ; it says nothing about their accuracy on real calls.
+//! Answering-machine detection on synthetic audio, tested on its own and compared with Asterisk's `AMD()`. Synthetic
+//! speech shows where two detectors differ; it says nothing about their accuracy on real calls.
 
 use std::path::Path;
 use std::process::Command;

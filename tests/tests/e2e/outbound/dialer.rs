@@ -1,4 +1,5 @@
-//! The dialer over SIP: preview, surplus and abandoned calls, blending, and a node failure.
+//! The dialer over SIP: preview dialling, surplus calls (those dialled beyond the number of free agents), abandoned
+//! calls, blending, and a node failure.
 
 mod campaign_operations;
 

@@ -32,8 +32,8 @@ fn binaries_installed_from_git_carry_a_call() {
     place_call(root.path());
 }
 
-/// Cargo checks the sources out into `CARGO_HOME`, so this uses a temporary one that shares only the registry and
-/// configuration.
+/// Runs the documented install command. Cargo checks the sources out into `CARGO_HOME`, so this uses a temporary one
+/// that shares only the registry and configuration with the user's.
 fn install(root: &Path) {
     let cargo_home = tempfile::tempdir().expect("a directory");
     let shared = std::env::var_os("CARGO_HOME").map(PathBuf::from);

@@ -1,6 +1,6 @@
-//! Installs a cluster on three bare Debian hosts. The commands and files are read from
-//! `docs/getting-started/installation.md` and `docs/operators/`. Only daemon output (a token) is substituted, so
-//! incorrect docs fail this test.
+//! Installs a cluster on three bare Debian hosts, using the commands and files in
+//! `docs/getting-started/installation.md` and `docs/operators/`. Only the join token printed by the cluster is
+//! substituted, so an error in the docs fails this test.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -219,8 +219,8 @@ fn install(operator: &Operator) -> (String, String) {
     (site, passwords)
 }
 
-/// Connects phones and the carrier, and places calls. Returns both parties of a call that is still up: 1002, registered
-/// at the second service address, and a subscriber of the carrier.
+/// Connects phones and the carrier, and places calls. Leaves the last call up and returns its two parties: extension
+/// 1002, registered at the second service address, and a subscriber of the carrier.
 fn place_calls(operator: &Operator, site: &str, passwords: &str) -> (DeskPhone, DeskPhone) {
     let first = DeskPhone::new(31, 21, ("1001", password(passwords, "1001")));
     let mut second = DeskPhone::new(41, 22, ("1002", password(passwords, "1002")));
@@ -251,8 +251,8 @@ fn place_calls(operator: &Operator, site: &str, passwords: &str) -> (DeskPhone, 
     (second, customer)
 }
 
-/// Kills the daemon that carries the call, then freezes another one; systemd must restart both. The watchdog timeout is
-/// shorter than in the package.
+/// Kills the daemon that carries the call, then freezes another one; systemd must restart both. The test shortens the
+/// packaged watchdog timeout.
 fn check_crash_and_hang_recovery(operator: &Operator, (mut caller, customer): (DeskPhone, DeskPhone)) {
     let machine = operator.holder(22);
     let kill = "systemctl kill --kill-who=main --signal";

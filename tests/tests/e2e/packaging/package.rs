@@ -1,5 +1,5 @@
-//! The Debian package, built from the binaries under test: its contents, and a node run from them under a mock service
-//! manager. Nothing is installed on the host.
+//! Builds the Debian package from the binaries under test, checks its contents, and runs a node from it under a mock
+//! service manager. Nothing is installed on the host.
 
 use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;

@@ -1,7 +1,7 @@
-//! The setup script: a no-op if nothing is missing, and a clear error if it cannot proceed.
+//! The setup script does nothing if the host is already prepared, and fails with a clear error if it cannot proceed.
 //!
-//! The real script runs. Only the commands that inspect or change the host (`dpkg-query`, `id`, `sudo`, `apt-get`) are
-//! stubbed through `PATH`.
+//! The tests run the real script. Only the commands that inspect or change the host (`dpkg-query`, `id`, `sudo`,
+//! `apt-get`) are stubbed through `PATH`.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -31,8 +31,8 @@ fn stub_commands(command: &mut Command, dir: &Path, stubs: &[(&str, &str)]) {
     command.env("PATH", format!("{}:{path}", dir.display()));
 }
 
-/// Traces the script to find the path with this prefix that it probes in the cache `dir`, since only the script knows
-/// the name.
+/// Finds the path starting with `prefix` that the script looks for in the cache `dir`. Only the script knows the full
+/// name, so it is run under `bash -x`.
 fn probed_path(dir: &Path, prefix: &str) -> String {
     let mut traced = Command::new("bash");
     traced

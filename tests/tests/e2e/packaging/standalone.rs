@@ -1,6 +1,6 @@
-//! Each binary must compile standalone, as with `cargo install`. A workspace build unifies features, so our code could
-//! come to rely on one that only another package enables. `make check PART=standalone` takes minutes to detect that;
-//! this test rules it out.
+//! Each binary must compile standalone, as with `cargo install`. A workspace build unifies Cargo features, so our code
+//! could come to rely on a feature that only another package enables. `make check PART=standalone` takes minutes to
+//! detect that; this test prevents it by comparing the feature sets.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -33,7 +33,7 @@ fn standalone_builds_enable_the_same_features_as_the_workspace() {
     for package in ["strowger", "strowger-node"] {
         let standalone = features(&format!("--package={package} --edges=normal"));
         let is_linked = |feature: &&String| feature.split_once('/').is_some_and(|(name, _)| standalone.contains(name));
-        // Tokio's paused clock is of no use outside tests.
+        // Tokio's `test-util` feature (the paused clock) is the one expected difference, because only tests need it.
         let (paused_clock, missing): (Vec<&String>, Vec<&String>) =
             unified.difference(&standalone).filter(is_linked).partition(|feature| feature.ends_with("/test-util"));
         assert_eq!(paused_clock.len(), 1, "the comparison finds differences");

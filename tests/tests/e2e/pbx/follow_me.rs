@@ -70,7 +70,8 @@ impl Office {
     }
 }
 
-/// A digit counts only once the answer is committed, which is when the prompt starts.
+/// Answers the mobile and waits until the answer is committed. Only then does the confirmation prompt start and accept
+/// a digit.
 fn answer_and_await_commit(office: &Office, mobile: &Call) {
     mobile.answer();
     eventually(DEADLINE, "the answer is committed", || {

@@ -87,7 +87,7 @@ const UTC_OFFSET_S: u64 = 8 * 3_600;
 const DAY_S: u64 = 86_400;
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
-/// The next Thursday, 09:00:00 in Shanghai, at which most of these tests begin.
+/// The next Thursday at 09:00:00 Shanghai time, which is where the fake clock starts in most of these tests.
 fn next_thursday() -> UtcTime {
     let tomorrow = UtcTime::now().secs / DAY_S + 1;
     // 1970-01-01 was a Thursday.

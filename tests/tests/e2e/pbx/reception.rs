@@ -1,4 +1,5 @@
-//! Reception workflows with baresip phones and Asterisk as the carrier, verified by what the phones receive.
+//! A receptionist's workflows, with baresip as the phones and Asterisk as the carrier. Each step is verified from the
+//! audio and signalling that the phones receive.
 
 mod office;
 
@@ -61,7 +62,7 @@ fn echo_test(office: &mut Office) {
     office.reception.hang_up();
 }
 
-/// An unreachable extension is announced, and the caller dials another.
+/// The caller dials an unreachable extension from the menu, gets an announcement, and dials another extension.
 fn direct_dial(office: &mut Office) {
     office.call_menu();
     office.customer.send_dtmf("1003");

@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 use strowger_tests::binaries::{run, strowger};
 
-/// Runs a command line in which `in.csv` has this content.
+/// Runs a command line in a temporary directory that contains `content` as `in.csv`.
 fn run_with_csv(mut command: Command, line: &str, content: &str) -> (i32, String, String) {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("in.csv"), content).expect("writable");

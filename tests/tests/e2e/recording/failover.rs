@@ -177,7 +177,7 @@ fn recording_survives_failover_as_one_file() {
     let channels = channels(&file);
     for (samples, [expected_hz, other_hz]) in channels.iter().zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]]) {
         let windows = |hz: u32| tone::tone_windows(samples, RATE, hz);
-        // Six seconds of talk time, less the two that may be lost.
+        // Expect six seconds of talk time, minus up to two that may be lost in the failover.
         assert!(windows(expected_hz) >= 35, "{} of {expected_hz} Hz", windows(expected_hz));
         assert_eq!(windows(other_hz), 0, "{other_hz} Hz is on the wrong channel");
         let (before, after) = samples.split_at(samples.len() / 2);

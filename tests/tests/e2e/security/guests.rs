@@ -200,7 +200,8 @@ fn assert_ban_is_cluster_wide(cluster: &Cluster, guesser: &RawClient, other_serv
     }
 }
 
-/// After a password spray, only extensions already registered from that address can authenticate there.
+/// After password spraying from an address, only extensions that were already registered from it can still authenticate
+/// from there.
 fn assert_password_spray_is_blocked(cluster: &Cluster, server: SocketAddr) {
     let guesser = RawClient::at(5);
     let source = guesser.local_addr().ip();
@@ -218,8 +219,8 @@ fn assert_password_spray_is_blocked(cluster: &Cluster, server: SocketAddr) {
     }
 }
 
-/// An office's phones keep retrying their old passwords after a change. That bans nothing, and the first phone with its
-/// new password registers.
+/// An office's phones keep retrying their old passwords after a password change. This must not cause a ban, so the
+/// first phone to get its new password can register.
 fn assert_stale_passwords_cause_no_ban(cluster: &Cluster, server: SocketAddr) {
     let file = cluster.site_dir().join("office.csv");
     let name = file.display().to_string();
@@ -246,7 +247,7 @@ fn assert_stale_passwords_cause_no_ban(cluster: &Cluster, server: SocketAddr) {
     assert_eq!(office.register(server, ("30020", "new-30020")), 200);
 }
 
-/// Each node has already decrypted the old password, and must stop accepting it.
+/// Every node has already decrypted and accepted the old password before the change, and must then stop accepting it.
 #[test]
 fn password_change_takes_effect_on_every_node() {
     let cluster = Cluster::start("basic.toml");
@@ -275,7 +276,7 @@ fn retransmitted_register_gets_same_challenge_and_counts_once() {
     let (server, client) = (cluster.service(0), RawClient::at(1));
     let (uri, from) = (format!("sip:{}", server.ip()), format!("sip:1001@{}", server.ip()));
     let request = client.request("REGISTER", &uri, &from);
-    // Four unanswered challenges are logged, but retransmissions do not count.
+    // A source is logged after four unanswered challenges, but retransmissions must not count towards that.
     let challenges = [(); 4].map(|()| client.transact(server, &request));
     for _ in 0..4 {
         let other = format!("sip:1002@{}", server.ip());

@@ -18,7 +18,7 @@ use ureq::http::{Request, Response};
 
 const PASSWORD: &str = "violet 电车 ladder";
 
-/// An HTTP client with a cookie jar, which it uses for every node as if they shared a DNS name.
+/// An HTTP client with a cookie jar. It sends the same cookies to every node, as if the nodes shared a DNS name.
 #[derive(Clone, Default)]
 struct WebClient(BTreeMap<String, String>);
 

@@ -25,7 +25,7 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
     });
     cluster.kill(1);
     let (server, inbox) = mail_server();
-    // An extra hour, so that 37 periods are due at any time of day.
+    // Add an extra hour, so that 37 daily reports are due whatever the time of day.
     let later = UtcTime::now().plus(37 * 86_400 + 3_600);
     let clock = FakeClock::starting_at(&cluster.dir(), later).environment();
     let mut environment =

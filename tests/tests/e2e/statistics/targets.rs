@@ -1,4 +1,5 @@
-//! Targets, canaries and reports on the demo's synthetic history, and a canary with real calls across a failover.
+//! Performance targets, canaries and reports, tested on the demo's synthetic history. A canary is also tested with real
+//! calls across a failover.
 
 use std::net::IpAddr;
 use std::sync::mpsc::Receiver;

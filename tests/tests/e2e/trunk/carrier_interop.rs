@@ -11,7 +11,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::auto_answer;
 
-/// A cluster whose trunks are `trunks`, with a route to the one named `telco`, and a phone at 1001.
+/// Starts a cluster with the trunk sections in `trunks` and a route to the trunk named `telco`, and registers a phone
+/// as 1001.
 pub(crate) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
     let cluster = Cluster::sized_with(nodes, "carrier.toml", |dir| {
         let path = dir.join("carrier.toml");
@@ -25,7 +26,7 @@ pub(crate) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
     (cluster, phone)
 }
 
-/// A registering trunk.
+/// The site config for a trunk that registers with `registrar`.
 pub(crate) fn account(name: &str, user: &str, registrar: &str) -> String {
     format!(
         "[[trunk]]\nname = '{name}'\nauth = 'register'\nregistrar = '{registrar}'\nuser = '{user}'\n\
@@ -93,7 +94,8 @@ impl Server {
             .with("Date", "Tue, 29 Dec 2026 16:30:13 CET")
     }
 
-    /// An INVITE with an unquoted name, a Date in local time and a removed stream without a format.
+    /// An INVITE with three quirks: an unquoted display name, a Date in local time, and a disabled SDP media stream
+    /// with no format.
     fn invite(&self, user: &str) -> Message {
         let sdp = audio_sdp(self.1.ip(), 40_000, "sendrecv", 1).replace("m=audio", "m=audio 0 RTP/AVP\r\nm=audio");
         self.request("INVITE", user, &format!("<sip:{user}@demo.invalid>")).with_sdp(sdp)

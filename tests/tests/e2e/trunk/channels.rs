@@ -1,4 +1,5 @@
-//! A 60-channel trunk under tenfold overload and a node failure never exceeds 60 calls, locally or at the far end.
+//! A 60-channel trunk never carries more than 60 calls, even under tenfold overload and a node failure. The calls are
+//! counted both in the cluster and at the far end.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -115,7 +116,7 @@ fn overload_and_kill(failover_mode: &str, talk_time: Duration, before: Duration,
         let is_failed_over = {
             let api = cluster.any_api();
             let nodes = api.list("/v1/nodes")?;
-            // Its addresses have moved, so the number of its orphaned legs is known.
+            // Once the dead node's addresses have moved, the number of its orphaned legs is known.
             nodes.iter().any(|node| {
                 let addresses = node["service_addresses"].as_array();
                 node["state"] == "down" && addresses.is_some_and(Vec::is_empty)

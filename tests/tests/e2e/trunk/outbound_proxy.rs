@@ -22,7 +22,7 @@ fn kamailio(package: &DebPackage, cluster: &Cluster) -> Kamailio {
     Kamailio::start_with_config(package, &directory, ([127, 0, 0, 41], 5_060).into())
 }
 
-/// The service address and the REGISTER count at the proxy.
+/// The service address that last registered through the proxy, and the number of REGISTERs that the proxy has logged.
 fn registration(proxy: &Kamailio) -> Option<(SocketAddr, usize)> {
     let log = proxy.log();
     let source = log.rsplit_once("registered ")?.1.lines().next()?;

@@ -1,4 +1,5 @@
-//! A registering trunk: the carrier always sees exactly one contact, whichever node fails.
+//! A trunk that registers with its carrier. The carrier must always have exactly one contact for it, whichever node
+//! fails.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};

@@ -12,9 +12,9 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 /// A call must fail over from a dead server to the next within this time.
 const SRV_FAILOVER_MAX: Duration = Duration::from_secs(4);
-/// The site's login name, which differs from the account number.
+/// The trunk's login name and password. The login name differs from the account number.
 const LOGIN: (&str, &str) = ("co1", "geheim");
-/// In seconds.
+/// The TTL of the DNS records, in seconds.
 const TTL: u32 = 1;
 
 fn address(text: &str) -> SocketAddr {

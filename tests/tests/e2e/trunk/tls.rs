@@ -1,5 +1,6 @@
-//! Trunks to Asterisk and Kamailio over mutual TLS with SRTP, whichever side connects. A test phone sits behind
-//! Asterisk and baresip behind Kamailio. They call each other, and the call survives the failure of its node.
+//! Trunks to Asterisk and Kamailio over mutual TLS with SRTP, with connections opened from either side. A test phone
+//! sits behind Asterisk and baresip behind Kamailio. They call each other, and the call survives the failure of its
+//! node.
 
 mod all_vendors;
 
@@ -29,8 +30,8 @@ const KAMAILIO: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41));
 const BEHIND_KAMAILIO: &str = "127.0.0.84";
 const BEHIND_ASTERISK: &str = "127.0.0.86:5060";
 
-/// `SYNC_DIR` stands for the certificate directory. The cluster may call from any service address. Without `method`,
-/// Asterisk offers only TLS 1.0, which the cluster refuses.
+/// Asterisk's PJSIP config, in which `SYNC_DIR` stands for the certificate directory. It accepts calls from any service
+/// address. It sets `method`, because Asterisk otherwise offers only TLS 1.0, which the cluster refuses.
 const PJSIP: &str = "[udp]
 type = transport
 protocol = udp

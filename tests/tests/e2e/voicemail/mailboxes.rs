@@ -16,7 +16,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::cluster::corruption::corrupt_bytes;
 use crate::recording::failover::stored_path;
 
-/// Shorter than the timeout after which the caller is warned that the message may be lost.
+/// The deadline for the save confirmation. It is shorter than the timeout after which the caller is warned that the
+/// message may be lost.
 const SAVE_DEADLINE: Duration = Duration::from_secs(8);
 /// The caller's tone.
 const VOICE_HZ: u32 = 440;
@@ -102,7 +103,7 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     let call = caller.call(cluster.service(0), "4000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.audio().send_dtmf("#");
-    // The length of the message.
+    // Record the message.
     std::thread::sleep(Duration::from_secs(5));
     call.hang_up();
     let replicas = eventually(DEADLINE, "the message is replicated", || {
@@ -114,7 +115,7 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     let invert = || replicas.iter().for_each(|file| corrupt_bytes(file, 1_000));
     invert();
 
-    // The audio is read only after the server's greeting.
+    // Start the SMTP server only now: the node reads the audio after it receives the server's greeting.
     let inbox = serve(listener.expect("a listener"));
     eventually(DEADLINE, "the job reports unreadable audio", || {
         let jobs = cluster.any_api().list("/v1/jobs")?;
@@ -217,7 +218,7 @@ fn shared_mailbox_discards_silence_saves_messages_and_changes_pin() {
     confirmed_call.audio().send_dtmf("#");
     assert!(muted_call.ended(DEADLINE).is_some(), "the silence timeout ends the call");
     wait_for_mwi(&mut mwi, "Voice-Message: 1/0");
-    // By now, a message without a silence check result would have been delivered.
+    // Wait long enough that a message would be delivered even without a result from the silence check.
     std::thread::sleep(Duration::from_secs(8));
     let messages = wait_for_rows("/v1/mailboxes/1004", "kept", false.into(), 1);
     assert_eq!(messages[0]["from"], "1002");

@@ -1,7 +1,7 @@
 //! Dials the customer of a callback.
 //!
-//! An agent is either reserved for the answer, or was rung first and is already on the line. An attempt starts with a
-//! commit and a callback has at most one in progress, so no customer is dialled twice.
+//! Meanwhile, an agent is either reserved for the call, or was rung first and is already on the line. Each attempt is
+//! committed to the log before it starts, and a callback has at most one in progress, so no customer is dialled twice.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::{CallbackRow, CallbackState};

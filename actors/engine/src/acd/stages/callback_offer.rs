@@ -1,8 +1,9 @@
-//! Agent-first callbacks: an offer without a caller. Once the agent answers, the customer is dialled, and is bridged
-//! immediately on answer.
+//! Agent-first callbacks: the agent is rung before there is a caller. Once the agent answers, the customer is dialled,
+//! and the two are bridged as soon as the customer answers.
 //!
-//! Invariants: the customer is dialled only after the agent answers, in the same commit; an unanswered offer is not an
-//! attempt and leaves no CDR; nothing that happens to an attempt before the customer answers counts against the agent.
+//! Invariants: the customer is dialled only after the agent has answered, in the same commit. An unanswered offer does
+//! not count as an attempt and leaves no CDR. An attempt that fails before the customer answers does not count against
+//! the agent.
 
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::acd::dispatch::AgentSearch;
@@ -113,7 +114,7 @@ impl Engine {
         }
         let row = self.state.callbacks.get(&origin);
         let message = row.and_then(|row| self.unplayed_voicemail(row).or(row.message));
-        // It may have been deleted since.
+        // The voicemail may have been deleted in the meantime.
         match message.filter(|message| self.voicemail(*message).is_some()) {
             Some(message) => self.start_voicemail_preview(id, agent, message),
             None if self.end_barred_callback(id) => {}

@@ -14,7 +14,7 @@ use crate::Engine;
 use crate::call::stages::{StageHandler, unanswered_ending};
 
 impl StageHandler for OutageNotice {
-    /// Hanging up on the notice counts as self-service, not as abandonment.
+    /// Hanging up during the notice counts as self-service, not as abandonment.
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
         Some(if cause == Cause::NORMAL { (Disposition::SelfService, cause) } else { unanswered_ending(cause) })
     }
@@ -59,7 +59,8 @@ impl Engine {
         }
     }
 
-    /// `None` if the queue was removed or the callback limit was reached since the offer.
+    /// Queues a callback and ends the call. `None` if the queue was removed or the callback limit was reached since the
+    /// offer.
     fn request_outage_callback(&mut self, id: CallId, language: Language) -> Option<()> {
         let now = self.state.meta.now;
         let until = now.plus(limits::OUTAGE_CALLBACK_DELAY_MS);

@@ -34,8 +34,8 @@ impl StageHandler for Waiting {
     }
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        // A leg that we ended ourselves is not a rejection, except an external one: a declined or missing answer
-        // confirmation ends it that way.
+        // A leg that we ended ourselves does not count as a rejection. External legs are the exception, because we also
+        // end them when the answer confirmation is declined or missing.
         if let LegRole::Agent(agent) = &leg.role
             && (leg.external.is_some() || !matches!(leg.desired, DesiredLegState::End(_)))
         {
@@ -127,7 +127,7 @@ impl Engine {
             && self.staffed_agents(&queue) != Some(0)
             && self.is_route_unavailable(id, to)
         {
-            // Overflowing would drop a caller whom an agent can still answer.
+            // The overflow target is unreachable, so keep the caller in the queue, where an agent can still answer.
             return self.state.set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
         }
         self.overflow_call(id, &target, ExitCause::MaxWait);

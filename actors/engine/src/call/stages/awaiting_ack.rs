@@ -1,8 +1,9 @@
-//! Guards queue entry for a caller identified only by source address. Over UDP such a call can be spoofed: it would
-//! consume a queue position, an agent's time, and the callback of the customer whose number it presents.
+//! Delays queue entry for a caller who is identified only by source address. Over UDP such a call can be spoofed. It
+//! would then take a queue position and an agent's time, and cancel the callback of the customer whose number it
+//! presents.
 //!
-//! The caller is therefore answered first, and enters the queue on the ACK. A spoofer never sees our answer; a carrier
-//! sends the ACK one round trip later.
+//! The call is therefore answered first, and enters the queue only when the ACK arrives. A spoofer never sees our
+//! answer, while a real carrier sends the ACK one round trip later.
 
 use strowger_model::call::stage::AwaitingAck;
 use strowger_model::call::{AckProof, Cause, Disposition};

@@ -1,6 +1,6 @@
-//! Call teardown. A call is first cleared (outcome fixed, dequeued, all legs told to end) and then, once its last leg
-//! has ended, closed (agent released, CDR written). The CDR does not wait for agents who answered too late and are
-//! still being notified.
+//! Call teardown, in two steps. Clearing fixes the call's outcome, dequeues it and starts ending all its legs. Closing
+//! follows once the last leg has ended: it releases the agent and writes the CDR. The CDR does not wait for agents who
+//! answered too late and are still being notified.
 //!
 //! Invariant: every admitted call and every callback attempt leaves exactly one CDR.
 

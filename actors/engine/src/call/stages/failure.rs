@@ -22,7 +22,8 @@ impl Engine {
         }
     }
 
-    /// A menu or flow hangs up on an answered caller. Returns the ending, unless a pending notice plays first.
+    /// Handles a menu or flow that hangs up on an answered caller. Returns the call's ending, or `None` if a pending
+    /// notice is played first.
     pub(crate) fn end_ivr(&mut self, id: CallId, run: &ScriptRun) -> Option<(Disposition, Cause)> {
         let ending = run.failure.unwrap_or(ANSWERED);
         let call = self.state.calls.get_mut(&id)?;
@@ -59,7 +60,8 @@ impl Engine {
         Some(())
     }
 
-    /// Each choice allows one return to the menu, so a silent caller cannot loop.
+    /// Remembers the menu to return to if the chosen target fails. Each choice allows only one return, so a silent
+    /// caller cannot loop.
     pub(crate) fn remember_menu(&mut self, id: CallId, run: &ScriptRun) {
         if self.has_level(3)
             && let Some(call) = self.state.calls.get_mut(&id)

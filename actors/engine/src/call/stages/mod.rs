@@ -35,8 +35,8 @@ pub(crate) trait StageHandler {
     /// Our answer to the caller is committed.
     fn on_caller_answered(&self, _engine: &mut Engine, _call: CallId) {}
 
-    /// The call's ending when the caller, or a transferee in the caller's role, hangs up. `None` defers to
-    /// [`StageHandler::on_leg_ended`].
+    /// The call's disposition and cause when the caller, or a transferee in the caller's role, hangs up. `None` defers
+    /// to [`StageHandler::on_leg_ended`].
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)>;
 
     /// Another leg has ended, with the cause in its row. Afterwards, an agent with no leg left in the call is released.

@@ -1,4 +1,4 @@
-//! Treatment of a caller whose peer has stopped responding, on hold or in conversation.
+//! Handles a caller whose peer's phone has stopped responding, whether on hold or in conversation.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
@@ -49,7 +49,7 @@ impl Engine {
         Some(())
     }
 
-    /// Ends the talk time with this transfer, and makes `peer` the routed party.
+    /// Records the transfer, which ends the talk time, and makes `peer` the first leg, so that routing applies to it.
     fn detach_peer(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.move_leg_first(peer);
@@ -85,7 +85,7 @@ impl Engine {
         Some(())
     }
 
-    /// The diversion is recorded as a transfer, which closes the talk time.
+    /// Sends the caller to the lost party's voicemail. This is recorded as a transfer, which ends the talk time.
     fn divert_to_lost_mailbox(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let owner = self.party_at(call, lost).extension?;

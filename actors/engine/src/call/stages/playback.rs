@@ -9,7 +9,7 @@ use strowger_model::ivr::announcement::DtmfDigit;
 use super::StageHandler;
 use crate::Engine;
 
-/// The ending of a call that the PBX answered, whichever side hangs up.
+/// The disposition and cause of a call that the PBX answered, whichever side hangs up.
 pub(crate) const ANSWERED: (Disposition, Cause) = (Disposition::Answered, Cause::NORMAL);
 
 /// Ending and DTMF handling for a stage with `PlaybackAudio`.
@@ -50,7 +50,7 @@ impl<T: PlaybackStage> StageHandler for T {
     }
 }
 
-/// Signals that the call to be picked up is gone.
+/// Plays the tone that signals that the call to be picked up is gone.
 impl PlaybackStage for ConfirmationTone {}
 
 /// Plays a TTS preview to an extension that the PBX has called.

@@ -1,12 +1,12 @@
 //! Call routing: by dialled number, menu or flow, extension forwarding, ring group fallback, or queue rule.
 //!
-//! These are mutually recursive, so they share one file. Functions that return an optional ending return `Some` when
-//! the call cannot be routed.
+//! These are mutually recursive, so they share one file. Functions that return an optional ending (a disposition and
+//! cause) return `Some` when the call cannot be routed.
 //!
-//! Invariants: routing never loops, because each mechanism has a hop limit. A caller who exits a queue by rule or DTMF
-//! does so once, counted as overflowed, with the cause recorded in the call. No setting fails a call that phones could
-//! answer: a forward that is currently unroutable is skipped, and the phones ring. They also ring when an emergency
-//! callback is possible.
+//! Invariants: routing never loops, because each mechanism has a hop limit. A caller who leaves a queue by rule or DTMF
+//! is counted once as overflowed, and the cause is recorded in the call. Forwarding settings never fail a call that
+//! phones could answer: a forward that is currently unroutable is skipped, and the phones ring. The phones also ring,
+//! whatever the settings, if the call may be an emergency callback.
 
 use strowger_model::call::data::{Variables, failed_verification};
 use strowger_model::call::stage::{AwaitingAck, Ivr, Stage};
@@ -120,8 +120,8 @@ impl Engine {
         }
     }
 
-    /// Handles the ending that routing returned. A caller who chose the target in a menu returns there; any other
-    /// call ends, after an announcement if it was answered.
+    /// Handles a routing failure. A caller who chose the target in a menu returns to that menu. Any other call ends,
+    /// after an announcement if it was already answered.
     pub(crate) fn fail_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if ending.0 == Disposition::Answered {
             // A deliberate hangup, as configured by the site.
@@ -303,7 +303,7 @@ impl Engine {
     ) -> Option<(Disposition, Cause)> {
         let caller = self.state.calls.caller(id);
         if caller.is_some_and(|caller| matches!(caller.role, LegRole::Agent(_))) {
-            // An agent cannot wait for an agent.
+            // An agent's own leg cannot be queued to wait for another agent.
             return Some((Disposition::Rejected, Cause::FORBIDDEN));
         }
         if self.exceeds_queued_call_limit(id) {
@@ -477,7 +477,7 @@ impl Engine {
                 self.cancel_ringing_legs(id);
                 self.route_to_ivr(id, script.clone())
             }
-            // That extension forwarded the call here.
+            // The fallback extension itself forwarded the call to this group, so routing there would loop.
             Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
                 Some((Disposition::NoAnswer, Cause::NO_ANSWER))
             }

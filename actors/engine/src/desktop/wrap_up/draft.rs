@@ -143,7 +143,7 @@ impl Engine {
         let since = self.call_started_at(rows, call);
         let is_duplicate = |case: &Case| {
             let (old, subject) = (&case.content.subject, &new.subject);
-            // A case that predates the call may be the reason the agent called.
+            // Do not match a case that predates the call: it may be the reason why the agent called.
             let is_from_call = case.calls.first() == Some(&call) && case.opened_at >= since;
             let is_prefix = subject.starts_with(old.as_str()) || old.starts_with(subject.as_str());
             is_from_call && case.is_open() && is_prefix && case.content.kind == new.kind
@@ -168,7 +168,7 @@ impl Engine {
         })
     }
 
-    /// The call's start time. Anything written since may have been written during the call.
+    /// The call's start time, used to tell whether a case or note may have been written during the call.
     pub(crate) fn call_started_at(&self, rows: &dyn Rows, id: CallId) -> TimeMs {
         if let Some(call) = self.state.calls.get(&id) {
             return call.started_at;
@@ -230,7 +230,7 @@ fn clamp_dates(change: CaseChange, earliest: TimeMs) -> CaseChange {
     }
 }
 
-/// Strips the dates, since the case may have been closed in the meantime.
+/// Removes the dates from a change, as a fallback for a case that has been closed in the meantime and so rejects them.
 fn without_dates(change: CaseChange) -> CaseChange {
     match change {
         CaseChange::Open(new) => CaseChange::Open(NewCase { due: None, call_back: None, ..new }),

@@ -10,7 +10,7 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// Answers a call with the fax modem. On failure, returns the ending for the call.
+    /// Answers a call with the fax modem. On failure, returns the disposition and cause with which to end the call.
     pub(crate) fn answer_fax(&mut self, id: CallId, line: String) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
         let leg = call.caller()?.id;

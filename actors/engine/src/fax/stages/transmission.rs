@@ -1,4 +1,4 @@
-//! A fax call: the recipient rings, or one leg is connected to the modem.
+//! The handler for the fax stage, in which either the recipient is ringing or one leg is connected to the modem.
 
 use strowger_model::call::{Cause, Disposition, LegRow};
 use strowger_model::fax::FaxCall;

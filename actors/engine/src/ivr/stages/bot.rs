@@ -73,8 +73,8 @@ impl Engine {
     }
 }
 
-/// Resolves `to` to an extension, a number's target or a queue. A bot has no extension whose permissions would allow
-/// other destinations.
+/// Resolves `to` to an extension, a number's target or a queue. Other destinations are not allowed, because a bot has
+/// no extension and therefore no dialling permissions.
 pub(crate) fn internal_target(site: &Site, to: &str) -> Option<Target> {
     let extension = Extension::from(to.strip_prefix("extension:").unwrap_or(to));
     if site.extensions.contains_key(&extension) {

@@ -66,8 +66,8 @@ impl Engine {
         self.enter_abandon_step(id, stage);
     }
 
-    /// Counts the message if it is on time both by the log, which spans a failover, and by the owner's measurement,
-    /// which includes a late commit of the answer.
+    /// Counts the abandon message as played if it started in time by two measures: log time, which spans a failover,
+    /// and the owner node's own measurement, which includes any delay in committing the answer.
     pub(crate) fn abandon_message_started(&mut self, id: CallId, at: TimeMs, waited_ms: u64) {
         let since = self.state.calls.get(&id).and_then(CallRow::abandon_wait_start);
         if since.is_some_and(|since| at.since(since).max(waited_ms) <= limits::ABANDON_MS - PACKET_MS) {

@@ -1,6 +1,7 @@
 //! The callee of a surplus call has answered, and waits for an agent's phone to answer.
 //!
-//! The agent then becomes the caller, so that transfers, recording, wrap-up and statistics see a progressive call.
+//! The agent then becomes the caller, so that transfers, recording, wrap-up and statistics treat it as a progressive
+//! call.
 
 use strowger_model::call::stage::AwaitingAgent;
 use strowger_model::call::{CallRow, Caller, Cause, DesiredLegState, Disposition, LegRole, LegRow};

@@ -32,7 +32,7 @@ impl StageHandler for Outdial {
 }
 
 impl Engine {
-    /// The callee becomes the first leg, which prompts and DTMF refer to.
+    /// Makes the answering callee the first leg, because prompts and DTMF input use that leg.
     fn callee_answered(&mut self, id: CallId, callee: LegId) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;

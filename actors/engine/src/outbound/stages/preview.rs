@@ -1,5 +1,6 @@
-//! Preview dialling: the agent's phone is connected and silent while the agent reads the screen pop. Only an explicit
-//! command or DTMF digit dials, so a phone that auto-answers cannot. Hanging up, or the timeout, skips the task.
+//! Preview dialling: the agent's phone is connected and silent while the agent reads the screen pop. The customer is
+//! dialled only on an explicit command or DTMF digit, so an auto-answering phone cannot trigger the call. A hangup or
+//! timeout skips the task.
 
 use strowger_model::call::stage::{Preview, Stage};
 use strowger_model::call::{CallRow, Cause, Disposition};
@@ -61,7 +62,7 @@ impl Engine {
         let task = call.task.as_mut()?;
         task.is_preview = false;
         let number = task.number;
-        // While the agent's phone still rings, clearing the flag is enough: its answer dials.
+        // If the agent's phone is still ringing, clearing the flag is enough: the customer is dialled when it answers.
         if !call.is_originating() {
             self.restart_ring_timeout(id);
             let ending = self.dial_destination(id, Some(number))?;

@@ -1,11 +1,11 @@
 //! Consultation for an attended transfer on a single line, started by feature code or from the desktop. The other party
 //! gets music on hold.
 //!
-//! While the consulted party rings, the call is in the ringing stage, as for any transfer. This stage covers digit
-//! collection before that, and the consultation after the answer.
+//! This stage covers collecting the digits of the number to consult, and the consultation itself once it is answered.
+//! In between, while the consulted party rings, the call is in the ringing stage, as for any transfer.
 //!
 //! Invariants: if the consultation fails, the initiator is reconnected to the held party; if one of the three hangs up,
-//! the other two are bridged. All three can also be merged (`conference`).
+//! the other two are bridged. All three can also be merged into a conference (see `conference`).
 
 use strowger_model::call::stage::{Consulting, Stage};
 use strowger_model::call::{Cause, Disposition, LegRole, LegRow};

@@ -29,7 +29,8 @@ impl StageHandler for Originating {
         let row = engine.state.calls.get(&call);
         let is_ringing = |leg: &LegRow| leg.is_live() && leg.desired == DesiredLegState::Alert;
         if row.is_some_and(|row| !row.legs.iter().any(is_ringing)) {
-            // A campaign or case would mistake the phone's rejection for the customer's.
+            // Do not report the phone's cause on campaign or case calls, where it would be mistaken for the customer's
+            // response.
             let is_plain = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
             let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
                 Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),

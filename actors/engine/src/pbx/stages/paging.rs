@@ -84,8 +84,8 @@ impl Engine {
         None
     }
 
-    /// Answers the pager once the phones have answered, so that the start is not clipped, and ends the page when either
-    /// side has hung up.
+    /// Advances a page. The paging caller is answered only once the paged phones have answered, so that the start of
+    /// the announcement is not clipped. The page ends when either side has hung up.
     fn advance_page(&mut self, id: CallId, page: &Paging) {
         let now = self.state.meta.now;
         let elapsed_ms = now.since(page.since);

@@ -34,7 +34,7 @@ impl Engine {
         }
         let (slot, language) = self.allocate_slot(tenant, number, by)?;
         let transfer = self.last_transfer(id).ok_or(Cause::FAILURE)?;
-        // The recall, BLF and the CDR find the slot here.
+        // Record the slot as the transfer target, where the recall, BLF and the CDR look for it.
         transfer.to.clone_from(&slot);
         let (leg, until) = (transfer.leg, self.state.meta.now.plus(limits::FINAL_PROMPT_MS));
         self.park_at(id, &slot)?;
@@ -45,7 +45,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A phone has dialled a lot as the first step of an attended transfer.
+    /// Reserves a slot for a phone that has dialled a parking lot as the first step of an attended transfer.
     pub(crate) fn reserve_slot(&mut self, id: CallId, lot: &str) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).filter(|_| self.has_party_on_hold(id)).ok_or(Cause::NO_CALL_TO_PICK_UP)?;
         let (slot, language) = self.allocate_slot(&call.tenant, lot, &call.from)?;

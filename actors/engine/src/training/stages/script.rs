@@ -1,6 +1,6 @@
 //! The trainee and the scripted caller take turns, beginning with the trainee's greeting.
 //!
-//! A reply ends with `#` or at its timeout. The call's node reports silence as `#`, as it does in voicemail.
+//! The trainee's turn ends with `#` or a timeout. As in voicemail, the node that owns the call reports silence as `#`.
 
 use strowger_model::call::stage::{Stage, TrainingTurn};
 use strowger_model::call::{Cause, Disposition};

@@ -8,7 +8,8 @@ use strowger_model::site::Script;
 use crate::Engine;
 
 impl Engine {
-    /// Returns false unless the input requests the operator. A partial message is delivered.
+    /// Routes the caller to the operator if they pressed 0, delivering any partial message. Returns false for other
+    /// input, or if the mailbox has no operator.
     pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, answer: &MenuAnswer) -> bool {
         let is_zero = matches!(answer, MenuAnswer::Digit(key) if key.as_char() == '0');
         let call = self.state.calls.get(&id).filter(|_| is_zero);
@@ -20,7 +21,8 @@ impl Engine {
         self.record_menu_choice(id, "0".to_owned());
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.track_ivr_session(None, now);
-            // One return per digit, so a silent caller cannot loop.
+            // The mailbox can be returned to only once per digit pressed, so that a silent caller cannot loop between
+            // it and the operator.
             call.return_path = vec![Script::Mailbox(deposit.mailbox.clone())];
         }
         if self.route_to_target(id, &operator).is_some() {

@@ -22,7 +22,7 @@ impl StageHandler for VoicemailPreview {
         None
     }
 
-    /// If the agent hangs up, the callback stays queued unless nothing is left to do.
+    /// If the agent hangs up, the callback stays queued unless no message remains to be heard and no call to be made.
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         let row = engine.state.calls.get(&call);
         if row.is_some_and(|row| row.is_caller_leg(leg)) {

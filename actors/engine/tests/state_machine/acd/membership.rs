@@ -33,7 +33,7 @@ fn change_membership(world: &mut World, agent: &str, change: MembershipChange) {
     world.run();
 }
 
-/// The ready agents of support and sales.
+/// The number of ready agents in the support and sales queues, in that order.
 fn ready_counts(world: &World) -> [usize; 2] {
     world.state(|state| [support(), sales()].map(|queue| state.free_agents(&(tenant(), queue))))
 }

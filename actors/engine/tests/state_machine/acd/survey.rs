@@ -24,8 +24,8 @@ pub fn question(into: &str) -> FlowStep {
     })
 }
 
-/// Both queues ask for a score and whether the issue is resolved. A score of 1 routes to `sales`. Amy and Dan are
-/// signed in.
+/// Both queues run a survey that asks for a score and whether the issue was resolved. A score of 1 routes the caller to
+/// the `sales` queue. Amy and Dan are signed in.
 fn world() -> World {
     let mut site = site();
     let steps = vec![

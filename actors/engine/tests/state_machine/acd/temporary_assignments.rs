@@ -1,4 +1,4 @@
-//! Temporary assignments: dispatch, expiry and removal of the queue.
+//! Temporary assignment of agents to queues: call dispatch, expiry, and deletion of the assigned queue.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::skill::SkillRule;

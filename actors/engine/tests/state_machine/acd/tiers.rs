@@ -88,7 +88,8 @@ fn tier_with_a_goal_tracks_its_own_service_level() {
     assert!(stats(&world, "gold").is_none(), "the tier has no goal");
 }
 
-/// Customers with no tier, a high-weight tier and a higher-weight tier.
+/// The phone numbers of three customers: one without a tier, one in the gold tier and one in the higher-weighted VIP
+/// tier.
 const NUMBERS: [&str; 3] = ["+4930111111", "+4930222222", "+4930333333"];
 
 proptest! {

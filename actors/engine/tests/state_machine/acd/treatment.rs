@@ -71,7 +71,8 @@ fn position_and_estimated_wait_are_announced() {
     world.advance(170_000);
     world.caller_hangs_up(first);
     world.advance(10_000);
-    // One call had a handle time of 180 s (talk plus wrap-up), and one agent is signed in.
+    // The estimate is now based on one signed-in agent and one completed call, whose handle time was 180 s (talk plus
+    // wrap-up).
     assert_eq!(world.offered_to(second).as_deref(), Some("bob"));
     assert_eq!(announcement(&world, second), (Some(1), Some(3)));
     let third = world.call("anonymous", "4008");
@@ -106,11 +107,11 @@ fn wait_estimate_includes_queues_that_share_agents() {
     answer_four_calls(&mut world);
     let expected = |world: &World, call: CallId| world.row(call).queue_entry.and_then(|v| v.expected_ms);
     let first = world.call("anonymous", "4008");
-    // Support: 100 s per call, divided among three agents.
+    // The support queue's handle time is 100 s per call, divided among its three agents.
     assert_eq!(expected(&world, first), Some(33_333));
     let other = world.call("1006", "4009");
-    // Sales: 90 s, divided among three agents. Two of the four support agents also serve sales, so the support caller
-    // ahead adds half of 100 s.
+    // The sales queue's handle time is 90 s, divided among its three agents. Two of the four support agents also serve
+    // sales, so the caller already waiting in support adds half of its 100 s.
     assert_eq!(expected(&world, other), Some((90_000 + 50_000) / 3));
     let restarted = crate::rows::Replica::restored(&world.replica.rows);
     let estimate = |state: &strowger_state::State| {

@@ -1,4 +1,4 @@
-//! Phone qualification: an agent is `NoPhone` while the phone fails its probes.
+//! Phone reachability probes (qualify): an agent's state is `NoPhone` while their phone fails its probes.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;

@@ -1,4 +1,5 @@
-//! Customer-first calls, redirects, DTMF by command, and the events that name an extension.
+//! Call control by API command: customer-first calls (the customer is dialled before the extension), redirects, sending
+//! DTMF, and the extension reported in call events.
 
 use strowger_model::call::control::{ControlError, DtmfSequence};
 use strowger_model::call::{Cause, Disposition, ExitCause, LegRole};

@@ -8,7 +8,7 @@ use crate::crm::customers::{LEE, profile, put};
 use crate::harness::World;
 use crate::ivr::menu::{audio_prompt, enter_digits, menu_site, queue, world};
 
-/// 5001 asks for a customer id. Customer 42 is gold, and only bob speaks German.
+/// The flow at 5001 prompts for a customer id. Customer 42 is in the gold tier, and only Bob has the German skill.
 fn world_with_flow(attributes: Vec<Attribute>) -> World {
     let mut site = menu_site();
     let collect = FlowStep::Collect(CollectSpec {

@@ -1,4 +1,4 @@
-//! The actions behind AMI and CSTA: per-leg control, call data and joining two calls.
+//! The call actions that the AMI and CSTA interfaces use: per-leg control, setting call data and joining two calls.
 
 use strowger_model::call::DesiredLegState;
 use strowger_model::command::{Action, LegAction, Reply};

@@ -20,7 +20,7 @@ fn world(max_call_ms: u64) -> World {
 fn transferred_call_is_warned_and_ends_at_the_limit() {
     let mut world = world(120_000);
     let (call, near, far) = establish_call(&mut world, "+4930555001", "1005");
-    // Connecting the call took up 10 s.
+    // `establish_call` has already advanced the clock by 10 s.
     world.advance(50_000);
     refer(&mut world, call, far, "1006");
     let third = world.leg_at(call, "sip:1006@desk");

@@ -10,7 +10,7 @@ use strowger_model::statistics::counters::{StatsEvent, Subject};
 
 use crate::harness::{World, expect_rejection, site, tenant};
 
-/// A queue call that is answered and completed.
+/// Runs a queue call from `from` that an agent answers and completes.
 fn serve_call(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     world.agent_answers(call);

@@ -9,7 +9,7 @@ use strowger_state::State;
 
 use crate::harness::{World, answered, ended, expect_rejection, held};
 
-/// A call that has failed over from node 2, and its previous epoch.
+/// Sets up a call that has failed over from node 2. Also returns the call's epoch from before the failover.
 fn failed_over_call(bridged: bool) -> (World, CallId, u32) {
     let mut world = World::with_agents(&["amy"]);
     let at = world.state(|state| {

@@ -33,7 +33,7 @@ pub fn epochs(world: &World) -> BTreeMap<IpAddr, (Option<NodeId>, u32)> {
     })
 }
 
-/// The host number of an address that `node` holds.
+/// The last octet of a service address that `node` holds.
 pub fn address_of(world: &World, node: u64) -> u8 {
     let found = (1..=6).find(|n| world.state(|state| state.holder(address(*n))) == Some(NodeId(node)));
     found.expect("each node holds addresses")
@@ -120,7 +120,7 @@ fn failover_plan_matches_the_actual_failover() {
     }
 }
 
-/// Three calls on node 2, the first answered by amy, and one call on node 3.
+/// Sets up three queue calls on node 2, of which Amy has answered the first, and one call on node 3.
 pub fn busy_cluster() -> (World, Vec<CallId>, CallId) {
     let mut world = World::with_agents(&["amy", "bob", "cat"]);
     let victim_address = address_of(&world, 2);

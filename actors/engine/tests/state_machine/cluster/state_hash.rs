@@ -28,12 +28,13 @@ fn diverged_nodes(world: &World) -> Vec<u64> {
 
 #[test]
 fn majority_hash_decides_divergence() {
-    // (node, hash) reports in order; nodes marked as diverged; whether the result is undecided.
+    // Each row holds the (node, hash) reports in order, the nodes expected to be marked as diverged, and whether the
+    // result is undecided.
     type Row = (&'static [(u64, [u8; 16])], &'static [u64], bool);
     let table: [Row; 7] = [
         (&[(1, GOOD_HASH), (2, GOOD_HASH), (3, GOOD_HASH)], &[], false),
         (&[(1, GOOD_HASH), (2, GOOD_HASH), (3, BAD_HASH)], &[3], false),
-        // The first to report may be the leader, and wrong.
+        // The first report, which may be the leader's, can be the wrong one.
         (&[(1, BAD_HASH), (2, GOOD_HASH), (3, GOOD_HASH)], &[1], false),
         (&[(1, GOOD_HASH), (2, BAD_HASH)], &[], false),
         (&[(1, GOOD_HASH), (2, BAD_HASH), (3, BAD_HASH)], &[1], false),

@@ -19,7 +19,7 @@ use crate::rows::Replica;
 const HOUR: u64 = 3_600_000;
 const FULL: Result<(), AppointmentError> = Err(AppointmentError::SlotFull);
 
-/// A station with one slot per hour, and three repair cases.
+/// Sets up a service station with one appointment slot per hour, and three repair cases.
 fn workshop_world() -> (World, [CaseId; 3]) {
     let mut site = site();
     let station = StationSpec {

@@ -1,4 +1,5 @@
-//! Callbacks scheduled on a case or at wrap-up. Each is a task, and its result is recorded where it was scheduled.
+//! Callbacks scheduled on a case or at wrap-up. Each callback is a campaign task, and its result is recorded on the
+//! case or call that scheduled it.
 
 use strowger_model::command::{CrmChange, Reply, TaskChange, WrapUpSubmission};
 use strowger_model::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
@@ -108,8 +109,8 @@ fn wrap_up_schedules_the_follow_up_call() {
 
 #[test]
 fn callback_time_from_wrap_up_overrides_the_outcome_delay() {
-    // On its own, the `later` outcome would reschedule in two days. In the last case the agent also schedules a second
-    // call besides the case's callback.
+    // Without an explicit callback time, the `later` outcome would reschedule the call for two days later. In the last
+    // scenario, the agent also schedules a second call in addition to the case's callback.
     for (outcome, other) in [("order", None), ("later", None), ("later", Some(2 * HOUR))] {
         let mut world = world();
         let first = TimeMs(world.now + HOUR);

@@ -84,7 +84,8 @@ fn customer(number: u64) -> RawRecord {
     }
 }
 
-/// Evaluates the formulas for `count` customers. Returns how often each was neither missing nor false.
+/// Evaluates the formulas for `count` customers. Returns, for each formula, the number of results that were neither
+/// missing nor false.
 fn evaluate(count: u64) -> [u64; 5] {
     let formulas = FORMULAS.map(|text| Formula::parse(text).expect(text));
     let clock = ZonedClock::utc(NOW);

@@ -1,4 +1,5 @@
-//! Segmentation: one customer immediately on a change, and all customers after a rule change and daily.
+//! Customer segmentation: a customer is re-segmented as soon as their data changes, and all customers are re-segmented
+//! daily and after a rule change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ fn segment(name: &str, when: &str) -> SegmentSpec {
     SegmentSpec { name: name.to_owned(), title: name.to_owned(), when: Some(formula(when)), ..SegmentSpec::default() }
 }
 
-/// A shop with `region` as a key field.
+/// A shop's site, where `region` is a key field (one that a complete customer profile must have).
 fn shop_site() -> Site {
     let mut region = FieldSpec::new("region", "Region", FieldType::Text);
     region.key = true;
@@ -72,7 +73,7 @@ fn add_purchase(world: &mut World, customer: &str, purchase: &str) {
     assert!(matches!(reply, Reply::Record { .. }), "{reply:?}");
 }
 
-/// A customer's segments, rule-derived tier and offer segment.
+/// A customer's segments, their rule-derived tier, and the segment whose offer applies to them.
 fn segmentation_of(world: &World, id: &str) -> (String, Option<String>, Option<String>) {
     let derived = customer(world, id).derived;
     let segments: Vec<String> = derived.segments.into_iter().collect();
@@ -278,7 +279,8 @@ fn resegment(world: &mut World, step: SegmentationStep) -> Reply {
     crm(world, CrmChange::Resegment { site_version, step })
 }
 
-/// A round's first step: scans all customers for the top-percent thresholds.
+/// Builds the first step of a re-segmentation round, which scans all customers to compute the thresholds of top-percent
+/// segments.
 fn begin_step(world: &World) -> SegmentationStep {
     let (site, now) = (current_site(world), TimeMs(world.now));
     let stored = read_segmentation(&world.replica.rows, &tenant());

@@ -1,4 +1,5 @@
-//! Wrap-up drafts, which survive the agent's browser and always become a case, and calls placed for a case.
+//! Wrap-up drafts, and calls placed for a case. A draft is stored in the cluster, so it becomes a case even if the
+//! agent's browser closes.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{Cause, LegRole};
@@ -104,7 +105,7 @@ fn draft_is_saved_if_the_call_is_lost() {
     let customer = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     world.answer_leg(call, customer.id);
     draft_complaint(&mut world, call, "It leaks");
-    // The customer hangs up, and the owner sends no further reports.
+    // The customer hangs up, and the node that owns the call sends no further reports.
     world.observe(call, vec![ended(customer.id, Cause::NORMAL)]);
     assert_eq!(cases_in(&world, CaseList::All).len(), 1);
     world.now += 10 * MINUTE;

@@ -161,7 +161,7 @@ fn required_outcome_times_out() {
     assert_eq!(outcomes[1].by, "amy");
 }
 
-/// Outcome stats for a queue or agent: (15-minute interval, outcome, calls).
+/// The outcome stats of a queue or agent, as (start of the 15-minute interval, outcome, call count) tuples.
 fn outcome_stats(world: &World, subject: &Subject) -> Vec<(TimeMs, String, u64)> {
     let intervals = world.outcomes(subject).into_iter();
     let entries = intervals.flat_map(|(interval, counters)| {
@@ -386,7 +386,8 @@ fn wrap_up_time_excludes_a_cluster_stall() {
     for (rule, max_ms) in [(OutcomeRule::default(), 10_000), (OutcomeRule::Required, max_ms)] {
         let mut world = world(rule);
         let call = completed_call(&mut world);
-        // No tick for half an hour, and the first entry afterwards is not a tick either.
+        // Simulate a stall: no tick is committed for half an hour, and the first log entry afterwards is not a tick
+        // either.
         world.now += 1_800_000;
         world.act(outcome_action(call, "order"));
         world.advance(1);

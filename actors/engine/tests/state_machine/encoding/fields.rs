@@ -1,7 +1,7 @@
-//! Schema evolution: records from an older release lack fields, and those from a newer one have unknown fields. Both
-//! must decode.
+//! Schema evolution: records written by an older release lack some fields, and records written by a newer release have
+//! unknown fields. Both must decode.
 //!
-//! The tests edit the records with an independent MessagePack library.
+//! The tests edit the encoded records with an independent MessagePack library.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
-//! The decisions of a sealed feature level never change. Its golden log holds runs from an empty state, each with the
-//! state hash that the level's release reached. `make record WHAT=golden` selects them from the logs of this suite.
+//! Golden log tests: the state machine's behaviour at a sealed (released) feature level must never change.
+//!
+//! Each level's golden log contains command sequences ("runs") that start from an empty state, each followed by the
+//! state hash that the release produced. `make record WHAT=golden` selects the runs from logs captured from this test
+//! suite.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -41,7 +44,7 @@ fn write(level: u32, text: &str) -> io::Result<()> {
     encoder.try_finish()
 }
 
-/// Applies an entry. Returns the variants and fields of its accepted commands.
+/// Applies one log entry. Returns the names of the variants and fields used by the commands that were accepted.
 fn apply(replica: &mut Replica, line: &str) -> BTreeSet<String> {
     let (meta, batch) = log_text::parse(line);
     let mut names = BTreeSet::new();
@@ -54,7 +57,8 @@ fn apply(replica: &mut Replica, line: &str) -> BTreeSet<String> {
     names
 }
 
-/// Checks the hashes of a golden log, and that each command which its level adds succeeds in it.
+/// Replays a golden log and checks its state hashes. Also checks that every command introduced at `level` succeeds at
+/// least once in the log.
 fn verify(text: &str, level: u32) {
     let (mut replica, mut covered, mut title) = (Replica::new(), BTreeSet::new(), "the first run");
     assert!(text.lines().last().is_some_and(|line| line.starts_with("hash ")));
@@ -100,10 +104,11 @@ fn ignored_dtmf_digit_keeps_its_level_2_hash() {
     assert_eq!(text.lines().last(), Some(hash.as_str()));
 }
 
-/// A captured run, ready for a golden log.
+/// A command sequence captured from a test, formatted for a golden log.
 struct Run {
     text: String,
-    /// The names in its accepted commands, and the module of its test.
+    /// What the run covers: the variant and field names in its accepted commands, and the module of the test that
+    /// produced it.
     covers: BTreeSet<String>,
 }
 
@@ -133,7 +138,7 @@ fn record_the_open_level() {
     let entries = std::fs::read_dir(directory).expect("a directory");
     let paths: BTreeSet<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     let mut runs: Vec<Run> = paths.iter().flat_map(|path| captured_runs(path, level)).collect();
-    // Greedy set cover: the run that adds most per byte comes next.
+    // Greedy set cover: repeatedly pick the run that covers the most new names per byte.
     let mut text = String::new();
     let gain = |run: &&Run| (run.covers.len() << 32) / run.text.len();
     while let Some(best) = runs.iter().max_by_key(gain) {

@@ -1,4 +1,5 @@
-//! Feature levels: a level is raised once every node supports it, and a binary that does not support it stops.
+//! Feature levels: the cluster's level is raised only once every node supports the new one, and a binary stops when it
+//! encounters a level that it does not support.
 
 use strowger_engine::PbxMachine;
 use strowger_model::cluster::meta::{META_KEY, MetaRow};
@@ -38,7 +39,7 @@ fn raise() -> Command {
     Command::RaiseLevel { level: NEXT }
 }
 
-/// Three nodes that support the next level, after it was activated.
+/// A three-node cluster that has been raised to the next feature level.
 fn raised_world() -> World {
     let mut world = World::new();
     for node in 1..=3 {
@@ -107,7 +108,8 @@ fn old_binary_stops_before_an_unsupported_level() {
     assert_eq!(old.unsupported_level(&[]), None);
     let new = machine_at_level(NEXT, &world.replica.rows);
     assert_eq!(new.unsupported_level(&batch(&[Command::Tick, raise()])), None);
-    // Rows written after the raise: from a snapshot, or local rows that a newer binary has run on.
+    // An old binary may also start on rows written after the level was raised, either from a snapshot or left on disk
+    // by a newer binary.
     let world = raised_world();
     let old = machine_at_level(FEATURE_LEVEL, &world.replica.rows);
     assert_eq!(old.unsupported_level(&[]), Some(NEXT));

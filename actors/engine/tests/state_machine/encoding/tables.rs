@@ -13,7 +13,8 @@ use strowger_state::tables::{
 
 use crate::rows::Replica;
 
-/// Checks every stored row's type, key and level, and that none has outlived its parent.
+/// Checks every stored row's type, key and feature level against its table's declaration, and that no row has outlived
+/// its parent row.
 pub fn assert_as_declared(replica: &Replica, title: &str) {
     tables::visit(&mut StoredRows(replica, title));
 }
@@ -45,7 +46,8 @@ impl Visitor for StoredRows<'_> {
     }
 }
 
-/// Checks each declaration, and collects its level and its cells on the retention page.
+/// Validates each table declaration, and collects the table's feature level and its row for the table in
+/// `docs/operators/retention.md`.
 #[derive(Default)]
 struct Summary(Vec<(Table, u32, String)>);
 

@@ -104,7 +104,8 @@ pub fn world(site: Site) -> World {
     world
 }
 
-/// The prompt being played. Asserts that the row and the owner agree on it.
+/// The prompt being played, as the first byte of its blob ID. Asserts that the call's owner node is playing the prompt
+/// that the call row specifies.
 fn current_prompt(world: &World, call: CallId) -> u8 {
     let row = world.row(call);
     let (ivr, caller) = (row.ivr(), row.caller());
@@ -149,7 +150,7 @@ pub fn destination(world: &World, call: CallId) -> String {
     }
 }
 
-/// Dialled number, digits entered at each prompt, expected destination.
+/// Each case holds the dialled number, the digits entered at each prompt, and the expected destination.
 const ROUTING_CASES: &[(&str, &[&str], &str)] = &[
     ("5000", &["1"], "queue support"),
     ("5000", &["2"], "extension 1002"),
@@ -329,7 +330,7 @@ fn abandoned_and_self_service_calls_get_a_cdr() {
     assert_eq!((count("call.menu"), count("call.menu_answered")), (2, 1));
 }
 
-/// Adds after-hours, unstaffed-queue and ring-group routes to the menu.
+/// Makes the menu the fallback for after-hours calls, an unstaffed queue and an unanswered ring group.
 fn site_with_menu_fallbacks() -> Site {
     let mut site = menu_site();
     site.hours.insert("office".into(), Default::default());

@@ -282,7 +282,7 @@ fn hold_during_capture_takes_effect_afterwards() {
     world.observe(call, vec![held(amy, true)]);
     world.run();
     enter_digits(&mut world, call, VALID_CARD);
-    // No tone is played to Amy's phone, so wait for the timeout.
+    // Amy's phone is on hold, so the result tone is not played and the capture ends only on the timeout.
     world.advance(limits::SECURE_DTMF_TONE_MS);
     let row = world.row(call);
     assert_eq!(row.secure_dtmf_requester(), None, "the capture is over");

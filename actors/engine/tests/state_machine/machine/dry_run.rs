@@ -1,4 +1,4 @@
-//! A dry run decides like the replicated state machine.
+//! A dry run must reach the same decisions as the replicated state machine.
 
 use strowger_engine::Engine;
 use strowger_kit::world::World;

@@ -191,7 +191,7 @@ fn node_is_woken_for_calls_it_owns_or_owned() {
     assert_eq!(early_wakes(third), []);
 }
 
-/// A caller hangs up while nothing can be committed.
+/// Simulates a caller who hangs up while the cluster cannot commit, so that the hangup is reported late.
 fn report_hangup_late(world: &mut World) {
     let call = world.call("1004", "1003");
     assert!(matches!(world.row(call).stage, Stage::Bridged { .. }));

@@ -141,7 +141,7 @@ pub fn rehearsal_site(queue_models: &[SimulatedQueue], staff: Staff<'_>) -> Site
         let name = agent_name(n);
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
-        // Reverse of name order, to expose tie-breaking by name.
+        // The position order is the reverse of the name order, so the tests detect code that breaks ties by name.
         spec.position = staff.len() as u32 - index;
         site.agents.insert(AgentId::from(name), spec);
     }

@@ -1,4 +1,5 @@
-//! Data of objects removed by a site change is deactivated, retained, and restored by a rollback.
+//! When a site change removes an object, its data is deactivated but retained for a while, so that a rollback can
+//! restore it.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,7 @@ fn remove_everything(world: &mut World, site: &Site) {
 
 pub fn roll_back(world: &mut World, site: &Site, version: u64) {
     let base = world.state(|state| state.sites[&tenant()].version);
-    // The API includes the earlier version's passwords.
+    // The API includes the earlier version's passwords in the rollback command.
     let secrets = vec![("1001".into(), vec![7])];
     let site = SiteApply { site: site.clone().into(), text: String::new(), base, secrets, times: Vec::new() };
     assert_eq!(world.propose(Command::SiteRollback { site, version }), Reply::Site { version: base + 1 });

@@ -1,4 +1,4 @@
-//! Site changes committed as deltas, and changes that reuse the ACD pools.
+//! Site changes that are committed as deltas, and changes that are applied without rebuilding the ACD agent pools.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ fn delta_writes_the_same_rows_as_a_full_apply() {
 #[test]
 fn delta_reconstructs_any_source_text() {
     let mut world = World::new();
-    // Prefix and suffix overlap, and characters share their first or last byte.
+    // These texts cover a common prefix and suffix that overlap, and multi-byte characters that share their first or
+    // last byte.
     for text in ["aa", "aaa", "a", "a", "", "xäy", "xöy", "xĶy", "客服"] {
         world.propose(delta(&world, edited(&world, text, |_| {})));
         assert_eq!(active_site(&world).text, text);

@@ -1,4 +1,5 @@
-//! Outcomes of campaign calls: every call gets one and opt-outs are honoured, despite failures and races.
+//! Outcomes of campaign calls: every call gets an outcome and opt-outs are honoured, even when nodes fail or commands
+//! race.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;

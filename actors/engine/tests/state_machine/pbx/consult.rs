@@ -158,12 +158,12 @@ fn in_call_codes_are_ignored_where_not_allowed() {
     // A code from the trunk side, and a code that is not configured.
     dial_in_call(&mut world, call, callee, "*2");
     dial_in_call(&mut world, call, caller, "*4");
-    // There is no consultation to conference in.
+    // The conference code has no effect, because no consultation is in progress.
     dial_in_call(&mut world, call, caller, "*3");
     assert_bridged(&world, call, caller, callee);
     let may_dial = |leg| world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg).is_some());
     assert_eq!([caller, callee].map(may_dial), [true, false]);
-    // A door station's keypad is open to the public.
+    // A door station cannot use in-call codes, because anyone can reach its keypad.
     let (call, door, callee) = establish_call(&mut world, "1090", "1002");
     dial_in_call(&mut world, call, door, "*2");
     assert_bridged(&world, call, door, callee);
@@ -318,7 +318,8 @@ fn consulting_a_queue_becomes_a_blind_transfer() {
 
 #[test]
 fn consultation_survives_failover_in_every_phase() {
-    // While dialling, while ringing, and while connected.
+    // The node fails while the number is being dialled, while the colleague's phone rings, or while the consultation is
+    // connected.
     for phase in 0..3 {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");

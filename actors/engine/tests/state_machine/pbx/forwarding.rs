@@ -11,7 +11,7 @@ use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen
 use crate::harness::{Phone, World, expect_rejection, redirected, site, tenant};
 use crate::voicemail::mailbox::voicemail_site;
 
-/// Phones at 1001 to 1006; 1005 has two.
+/// Registers phones at 1001 to 1006. Extension 1005 has two phones.
 fn phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006"] {
@@ -113,7 +113,7 @@ fn unreachable_fallback_requires_a_forward_or_mailbox() {
         let row = world.row(call);
         let found = world.state(|state| state.has_unreachable_fallback(&row, &extension.into()));
         assert_eq!(found, has_fallback, "{extension}");
-        // The owner gives up on the phone.
+        // The call's owner node reports that the phone is unreachable.
         let phone = world.far_leg(call);
         world.end_leg(call, phone, Cause::FAILURE);
         assert_eq!(world.call_state(call), expected_state, "{extension}");

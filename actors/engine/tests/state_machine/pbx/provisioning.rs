@@ -47,8 +47,8 @@ fn world() -> World {
     world
 }
 
-/// Fetches the settings from host `from`, with `candidate` as the node's proposed password. Returns the password
-/// issued, if any.
+/// Fetches the phone's settings from the host whose last octet is `from`. `candidate` is the password that the node
+/// proposes in case a new one is needed. Returns the password issued, if any.
 pub fn fetch(world: &mut World, from: u8, candidate: u8) -> Option<Vec<u8>> {
     let reply = world.propose(fetch_command(from, candidate));
     match reply {

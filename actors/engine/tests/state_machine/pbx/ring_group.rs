@@ -10,7 +10,7 @@ use strowger_model::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, f
 
 use crate::harness::{Phone, World, redirected, site, tenant};
 
-/// The group `office` at 600: 1002, 1003, 1004.
+/// A site with the ring group `office` at 600, whose members are 1002, 1003 and 1004.
 fn site_with_group(ring: RingOrder, otherwise: Option<Target>) -> Site {
     let mut site = site();
     let members = ["1002", "1003", "1004"].map(Extension::from);

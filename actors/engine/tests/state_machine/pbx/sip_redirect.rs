@@ -7,7 +7,7 @@ use strowger_model::site::Target;
 
 use crate::harness::{Phone, World, redirected, site, tenant};
 
-/// Phones at 1001 to 1006 and 1008; 1005 has two.
+/// Registers phones at 1001 to 1006 and at 1008. Extension 1005 has two phones.
 fn phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006", "1008"] {
@@ -80,7 +80,8 @@ fn forward_targets_are_tried_in_order() {
 
 #[test]
 fn redirect_to_an_invalid_target_fails() {
-    // The caller, the phone itself, a feature code, an unknown number and emergency numbers.
+    // The targets are the caller, the redirecting phone itself, a feature code, an unknown number and emergency
+    // numbers.
     for to in ["1001", "1002", "*11", "sales", "110", "0110"] {
         let mut world = phones();
         let call = world.call("1001", "1002");

@@ -1,4 +1,5 @@
-//! Every source of a recording rule, crossed with every kind of call setup and transfer.
+//! Recording policy, tested for every combination of rule source (agent, queue, number, client, campaign), call setup
+//! and transfer type.
 
 use strowger_model::call::LegRole;
 use strowger_model::command::{Action, CrmChange, Reply};
@@ -61,7 +62,8 @@ const SETUPS: [(CallSetup, &[RuleSource]); 7] = {
     ]
 };
 
-/// Dan is at extension 1004, and serves the queue at 4009. Neither has a rule.
+/// The ways to hand the customer over to Dan, who is at extension 1004 and serves the queue at 4009. Neither he nor
+/// that queue has a recording rule.
 const HANDOVERS: [Handover; 9] = [
     Handover::Stay,
     Handover::Blind("1004"),
@@ -225,7 +227,7 @@ fn never_rule_follows_the_customer() {
         let call = start(&mut world, setup);
         assert!(!is_recorded(&world, call));
         let call = hand_over(&mut world, call, handover);
-        // An agent's rule protects that agent alone.
+        // An agent's `Never` rule applies only while that agent is in the call.
         let has_left = !matches!(handover, Handover::Stay | Handover::Conference);
         assert_eq!(is_recorded(&world, call), source == RuleSource::Agent && has_left);
     });

@@ -1,4 +1,4 @@
-//! Access tokens and the audit trail. A command is authorised when it commits.
+//! Access tokens and the audit trail. A command's authorisation is checked when it is committed.
 
 use strowger_model::command::{Action, AuthoredCommand, Command, Rejection, Reply};
 use strowger_model::encoding::decode_row;
@@ -104,7 +104,7 @@ fn node_removal_is_audited_once() {
     let mut world = World::new();
     world.node_down(2, 1);
     let remove = Command::Act { id: String::new(), tenant: tenant(), action: Action::ForgetNode { node: NodeId(2) } };
-    // The first command audits the request, before the node leaves the Raft group.
+    // The first command only records the request in the audit trail, before the node leaves the Raft group.
     for command in [Command::Tick, remove.clone()] {
         assert_eq!(propose_as(&mut world, ADMIN, command), Reply::Done);
     }

@@ -46,7 +46,7 @@ fn is_account_banned(world: &World, source: &str, account: &str) -> bool {
 fn source_with_registered_phones_is_never_fully_banned() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
-    // After a power cut, all phones there register at the same time.
+    // A burst like this is legitimate: after a power cut, all of an office's phones register at the same time.
     report_suspect(&mut world, OFFICE, None, BanReason::Scan);
     assert_eq!(ban_level(&world, OFFICE), None);
     for source in [ATTACKER, OFFICE] {

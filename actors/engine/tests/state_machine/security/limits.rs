@@ -53,7 +53,7 @@ fn spending(world: &World, payer: Payer) -> SpendingRow {
     row.unwrap_or_else(|| SpendingRow::new(key.0, key.1))
 }
 
-/// The limit hits, by payer.
+/// Each limit that has been hit, with the payer (extension, trunk or client) that it applies to.
 fn hits(world: &World) -> Vec<(Payer, Limit)> {
     world.state(|state| {
         let rows = state.spending.values();
@@ -65,7 +65,7 @@ fn hits(world: &World) -> Vec<(Payer, Limit)> {
     })
 }
 
-/// A configuration change, the payer it limits, and the limit.
+/// A test case: the site change that sets a limit, the payer that it applies to, and the limit.
 type LimitCase = (fn(&mut Site), Payer, Limit);
 
 #[test]
@@ -385,7 +385,7 @@ fn emergency_calls_bypass_every_limit() {
 
 #[test]
 fn new_limits_apply_to_calls_in_progress() {
-    // The trunk may have counted the call already.
+    // Covers a trunk that had no limit before, and one whose earlier limit already counted the call.
     for before in [None, Some(5)] {
         let mut world = world_with_limits(|site| trunk_limits(site, "a").calls = before);
         let call = world.call("1001", "85550");
@@ -456,7 +456,8 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// The carriers' billing view: each answered leg's call, and its start, answer and end (or current) time.
+/// The calls as a carrier would bill them. For each answered trunk leg: its call, and its start, answer and end time
+/// (the current time if it is still up).
 #[derive(Default)]
 struct CarrierBill(BTreeMap<LegId, (CallId, TimeMs, TimeMs, TimeMs)>);
 

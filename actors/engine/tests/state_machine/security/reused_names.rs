@@ -1,4 +1,5 @@
-//! Reused names: each owner keeps its own voicemail, forwarding, callbacks and tokens.
+//! Reusing the name of a removed agent, extension or queue: voicemail, forwarding settings, callbacks and tokens stay
+//! with the previous owner and are not inherited.
 
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::command::{Action, Reply};

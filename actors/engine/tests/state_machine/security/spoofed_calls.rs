@@ -1,4 +1,5 @@
-//! Callers identified only by a spoofable source address, and extensions that flood the queues.
+//! Abuse protection against callers that are identified only by a spoofable source address, and against extensions that
+//! flood the queues.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{AckProof, Cause, Disposition};
@@ -87,7 +88,7 @@ fn forged_calls_cannot_exhaust_trunk_channels() {
     // A burst from a carrier: every call counts, although none is ACKed yet.
     let all = [(); 12].map(|()| trunk_call(&mut world, AckProof::Required));
     assert_eq!(all.iter().filter(|reply| is_admitted(reply)).count(), 10);
-    // Unacknowledged answers have made the source suspect.
+    // The source is now treated as suspect, because it did not ACK the earlier answers.
     let mut real = 0;
     for _ in 0..20 {
         let reply = trunk_call(&mut world, AckProof::Suspect);
@@ -132,7 +133,7 @@ fn queued_calls_per_extension_are_bounded() {
     assert_eq!(usage.map(|(anomaly, _)| anomaly), Some(UsageAnomaly::QueuedCallLimit));
     id_of(&call_again(&mut world, "1006"));
     for _ in 0..=QUEUED_PER_EXTENSION {
-        // This extension may be another PBX.
+        // A fixed device is exempt from the limit, because it may be another PBX.
         id_of(&call_again(&mut world, "1090"));
     }
     world.caller_hangs_up(queued[0]);

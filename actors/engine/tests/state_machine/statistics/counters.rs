@@ -1,4 +1,4 @@
-//! Statistics counters against known values: callers, offers, agent times and 15-minute intervals.
+//! Checks the statistics counters against known values: callers, offers, agent times and 15-minute intervals.
 
 use strowger_model::call::Cause;
 use strowger_model::command::Action;
@@ -70,7 +70,7 @@ fn handle_time_components_add_up_to_busy_time() {
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![held(far, true)]);
     world.advance(6_000);
-    // While both hold, only one hold is counted.
+    // While both parties hold the call at once, the overlapping hold time is counted only once.
     world.observe(call, vec![held(near, true)]);
     world.observe(call, vec![held(far, false)]);
     world.advance(1_000);

@@ -1,4 +1,5 @@
-//! Statistics add up over mixed days: inbound, transfers, IVR, campaigns, manual calls and pauses.
+//! Checks that the statistics stay consistent over simulated days that mix inbound calls, transfers, IVR sessions,
+//! campaigns, manual calls and pauses.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ pub fn set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome
     assert_eq!(world.act(Action::Outcome { call, agent, outcome, note: None }), Reply::Done);
 }
 
-/// Amy takes an order, and transfers the caller to Dan, who answers a question after 2 s.
+/// Amy takes an order and transfers the caller to Dan, who picks up after 2 s and sets the outcome `question`.
 fn transferred_call(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
     let call = world.call(from, "4008");
     wait_and_talk(world, call, times);
@@ -160,7 +161,7 @@ fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> StatsCounters {
         let events = cdr.counted.iter().filter(|event| match subject {
             Subject::Client(client) => cdr.client.as_ref() == Some(client) && event.queue.is_none(),
             Subject::Ivr(_) => event.queue.is_none() && event.agent.is_none(),
-            // Acme got its queue before the first call.
+            // Acme was assigned the queue before the first call, so all calls count under owner index 1.
             Subject::PerClient(_) => {
                 event.queue.clone().is_some_and(|queue| Subject::Queue(queue).per_client_subject(1) == *subject)
             }

@@ -1,3 +1,3 @@
-//! Targets and canaries.
+//! KPI targets, and canary releases of IVR flows.
 
 mod checks;

@@ -12,7 +12,7 @@ use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, Transcr
 use crate::crm::erasure::{erasure_id, finish_erasure, request_erasure};
 use crate::harness::{World, site};
 
-/// Customer and agent take turns at each `|`.
+/// Parses a dialogue in which the speaker alternates between customer and agent at each `|`.
 fn dialogue(text: &str) -> Vec<Utterance> {
     let turns = text.split('|').zip(Speaker::ALL.into_iter().cycle()).zip(0..);
     turns

@@ -1,4 +1,5 @@
-//! Trunks: channels, calls per second, failover, and the channels of a lost node.
+//! Trunk channel accounting, the calls-per-second limit, failover between destinations, and releasing the channels of a
+//! failed node.
 
 use proptest::prelude::*;
 use strowger_model::call::cdr::CdrDirection;
@@ -314,7 +315,7 @@ fn far_end_sees_the_trunk_caller_id() {
     assert_eq!(caller_ids(&world, &live), ["1001", "4008"]);
 }
 
-/// An answered call over trunk `a` whose owner is this node.
+/// Sets up an answered call over trunk `a` that is owned by `node`.
 fn answered_call_on(world: &mut World, node: u64, from: &str) -> CallId {
     let at = (1..=6).find(|n| world.state(|state| state.holder(crate::harness::address(*n))) == Some(NodeId(node)));
     let reply = world.invite_at(at.expect("each node holds addresses"), from, "85550");
@@ -342,7 +343,8 @@ fn channels_of_a_dead_node_are_released() {
     let mut world = World::with_site(two_trunks(3));
     let lost = [answered_call_on(&mut world, 2, "1001"), answered_call_on(&mut world, 2, "1002")];
     let surviving = answered_call_on(&mut world, 3, "1003");
-    // No other node can hold the addresses, and calls do not move to other addresses.
+    // Bar the addresses on the other nodes so that these calls are lost with their node: in this failover mode, a call
+    // cannot move to another address.
     for call in lost {
         let address = world.row(call).address;
         world.bar_address(address, &[1, 3]);
@@ -522,7 +524,8 @@ fn with_fresh_trunk_leg(world: &mut World, call: Option<CallId>, act: impl Fn(&m
     }
 }
 
-/// Channels in use are never above the limit, and equal those that live and orphaned legs hold.
+/// Asserts that each trunk's channels in use never exceed the limit, and equal the number of its live and orphaned
+/// legs.
 fn check(state: &State, channels: usize) {
     for name in ["a", "b"] {
         let trunk = (tenant(), TrunkName::from(name));

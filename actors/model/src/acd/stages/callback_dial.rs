@@ -1,4 +1,4 @@
-//! A callback being dialled: its audio and call state.
+//! The audio and call state of a callback while the customer is being dialled.
 
 use std::net::IpAddr;
 
@@ -30,7 +30,7 @@ impl StageView for CallbackDial {
         agent_leg.map_or(Audio::Silence, Audio::Bridge)
     }
 
-    /// The callback is retried instead.
+    /// This call is dropped on failover, and the callback is retried.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! A callback offered to an agent: its audio and call state.
+//! The audio and call state of a callback while it is offered to an agent.
 
 use crate::call::CallRow;
 use crate::call::stage::CallbackOffer;
@@ -10,7 +10,7 @@ impl StageView for CallbackOffer {
         CallState::Offered
     }
 
-    /// The callback is offered again instead.
+    /// This call is dropped on failover, and the callback is offered again.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

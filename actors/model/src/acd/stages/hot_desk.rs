@@ -1,4 +1,4 @@
-//! Hot desk login: its audio and call state.
+//! The PIN prompts played during a hot desk login.
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};

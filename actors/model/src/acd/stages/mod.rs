@@ -1,4 +1,4 @@
-//! The audio and call state of each ACD stage. The engine has their event handlers.
+//! Defines the audio and the reported call state of each ACD stage. The stages' event handlers are in the engine.
 
 pub mod callback_dial;
 mod callback_offer;

@@ -1,4 +1,4 @@
-//! An outage notice: its audio and call state.
+//! The audio and call state while an outage notice is played.
 
 use crate::acd::outage::CALLBACK_DIGIT;
 use crate::call::reconcile::{Audio, CallObserved};

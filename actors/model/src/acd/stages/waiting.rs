@@ -1,4 +1,4 @@
-//! Waiting in a queue: its audio and call state.
+//! The audio and call state of a caller who is waiting in a queue.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stages::StageView;

@@ -1,4 +1,4 @@
-//! A final announcement: its audio and call state.
+//! The audio of a final announcement, after which the call ends.
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};

@@ -1,4 +1,4 @@
-//! An inbound call that awaits its ACK: its audio and call state.
+//! The stage in which an answered inbound call waits for its ACK before entering a queue.
 
 use crate::call::CallRow;
 use crate::call::stage::{AwaitingAck, OutageNotice, Stage};

@@ -1,4 +1,4 @@
-//! A bridged call: its audio and call state.
+//! The audio and call state of a bridged call.
 
 use crate::acd::stages::waiting::waiting_audio;
 use crate::call::reconcile::{Audio, CallObserved, whisper_to_play};

@@ -1,4 +1,4 @@
-//! A call being cleared: its audio and call state.
+//! The call state and final disposition of a call that is being cleared.
 
 use crate::call::stages::StageView;
 use crate::call::{CallRow, Cause, Disposition};
@@ -22,7 +22,8 @@ impl StageView for Clearing {
 }
 
 impl CallRow {
-    /// The result for the CDR. A caller who is cleared out of a queue has abandoned it, whichever rule did it.
+    /// The disposition and cause to record in the CDR. A caller who is disconnected while waiting in a queue counts as
+    /// abandoned, whichever rule ended the call.
     pub fn recorded_ending(&self, ending: (Disposition, Cause)) -> (Disposition, Cause) {
         match ending.0 {
             Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer if self.is_waiting() => {

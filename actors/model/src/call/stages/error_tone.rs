@@ -1,4 +1,4 @@
-//! A confirmation or error tone: its audio and call state.
+//! The audio of the stage that plays a confirmation or error tone.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stages::playback::PlaybackAudio;

@@ -1,4 +1,4 @@
-//! Failure treatment methods of call rows.
+//! Decides whether a caller hears an announcement when a call fails, and in which language.
 
 use crate::call::CallRow;
 use crate::ivr::announcement::Language;

@@ -1,4 +1,4 @@
-//! The audio and call state of each stage. The engine has their event handlers.
+//! Defines the audio and the reported call state of each stage. The stages' event handlers are in the engine.
 
 mod announcement;
 mod awaiting_ack;
@@ -15,7 +15,7 @@ use crate::call::stage::Stage;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 
-/// The properties of a stage that do not depend on the rest of the state.
+/// The properties of a stage that can be derived from the call alone, without the rest of the cluster state.
 pub trait StageView {
     fn state(&self, call: &CallRow) -> CallState;
 

@@ -1,4 +1,4 @@
-//! A ringing call: its audio and call state.
+//! The audio and call state of a ringing call.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Ringing, Stage};

@@ -166,7 +166,8 @@ impl CaseAction {
         Some(u32::from_be_bytes([a, b, c, d]))
     }
 
-    /// Why the delayed job of a `once_per` webhook must not be sent.
+    /// The reason why a delayed `once_per` webhook job has become obsolete and must not be sent; `None` if it is still
+    /// valid.
     pub fn obsolete_reason(
         &self,
         rows: &dyn RowsRead,
@@ -249,7 +250,8 @@ impl ActionRun {
         QueueId::new(JobKind::Case, &self.target)
     }
 
-    /// Its job's item. That names the action, because a job may outlive its log entry.
+    /// The item id of its job. The id includes the action's name, because the job may outlive this entry in the action
+    /// log.
     pub fn item(&self) -> String {
         format!("{:016x}.{}", self.id, self.action)
     }

@@ -1,7 +1,8 @@
-//! Appointments at service stations. They are part of their case, and so share its scope, retention and erasure.
+//! Appointments at service stations. They are stored in their case, and so share its access scope, retention and
+//! erasure.
 //!
-//! The proposer turns a station's local hours into slots, because `apply` has no time zone database. `apply` enforces
-//! the capacity.
+//! The proposing node converts a station's local opening hours into slots, because `apply` has no time zone database.
+//! `apply` enforces the slot capacity.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -211,8 +212,8 @@ fn bookings_from(tenant: &TenantId, station: &str, start: TimeMs) -> Vec<u8> {
     append(index_prefix(tenant, b's', station), start.0.to_be_bytes())
 }
 
-/// The start, end and case of a station's bookings that overlap a period. Overlaps count, so that changing the slot
-/// length or the hours cannot overbook it.
+/// The start, end and case of a station's bookings that overlap a period. Partial overlaps are included, so that
+/// changing the slot length or the opening hours cannot overbook the station.
 pub fn station_bookings(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

@@ -390,7 +390,7 @@ fn mismatch_hint((left, left_type): (&ExprNode, &Type), (right, right_type): (&E
         }
         (Type::Date, Type::Span) => format!("use `today - {}`", excerpt(left)),
         (Type::Number, Type::Span) => match &left.expr {
-            // Without its unit, a year would become a day.
+            // Do not suggest dropping the unit: `1 year` would then mean one day.
             Expr::Call(Function::DaysSince, args) => {
                 let date = args.first().map(excerpt).unwrap_or_default();
                 format!("use `today - {date}` instead of `{}`", excerpt(left))

@@ -267,7 +267,7 @@ pub fn read_segmentation(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> 
     decode_row(&rows.get(Table::Segmentation, &segmentation_key(tenant))?)
 }
 
-/// The log index up to which rows have been written. Any entries applied since have changed no customer.
+/// The log index up to which rows have been written. Entries applied after that index have not changed any customer.
 pub fn applied_index(rows: &(impl RowsRead + ?Sized)) -> u64 {
     let meta = rows.get(Table::Meta, META_KEY);
     let meta = meta.and_then(|row| decode_row::<MetaRow>(&row));

@@ -1,4 +1,4 @@
-//! A fax transmission: its audio and call state.
+//! The audio and call state of a fax transmission.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stages::StageView;

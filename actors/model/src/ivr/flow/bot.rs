@@ -141,7 +141,8 @@ impl ScriptRun {
         (status, next)
     }
 
-    /// Moves to the nearest step of `bot`. A session lasts minutes, so an edit of the flow must not repeat it.
+    /// Moves to the nearest step that uses `bot`. The flow may have been edited during the session, which can last
+    /// minutes, and the caller must not have to repeat the session.
     fn locate_bot<'s>(&mut self, site: &'s Site, bot: &str) -> Option<&'s BotStep> {
         let Script::Flow(name) = &self.script else {
             return None;

@@ -38,8 +38,8 @@ impl DirectDial {
         self.extensions.contains(digits)
     }
 
-    /// True if the input is complete without waiting for the timeout. An unknown number must wait, or its remaining
-    /// digits would select options.
+    /// True if the input is complete without waiting for the timeout. An unknown number waits for the timeout, because
+    /// its remaining digits would otherwise be taken as menu options.
     pub(super) fn is_complete(&self, digits: &str) -> bool {
         let mut longer = self.extensions.iter().filter(|number| number.len() > digits.len());
         if longer.any(|number| number.starts_with(digits)) {
@@ -110,7 +110,8 @@ impl ScriptRun {
         }
     }
 
-    /// The time to start dialling after a `play` step, unless another one follows.
+    /// How long to wait after a `play` step for the caller to start dialling an extension; 0 if another `play` step
+    /// follows.
     pub(super) fn direct_dial_wait_ms(&self, site: &Site) -> u64 {
         match (self.direct_dial_spec(site), self.flow_steps(site).get(self.step + 1)) {
             (None, _) | (_, Some(FlowStep::Play(_))) => 0,

@@ -38,7 +38,8 @@ impl ScriptRun {
         }
     }
 
-    /// A search takes any number of letters, so that surplus ones cannot answer the confirmation.
+    /// A name search accepts up to the maximum number of digits, so that extra letters are not mistaken for the answer
+    /// to the confirmation prompt.
     pub(super) fn directory_input(&self) -> ExpectedInput {
         match self.offered {
             Some(_) => ExpectedInput::Digit,
@@ -99,7 +100,7 @@ impl ScriptRun {
             && spec.searchable_name().is_some_and(|name| name_matches(name, step.part, digits))
     }
 
-    /// False, with a notice, if no match is left.
+    /// Offers the next matching extension. If there is none, sets a notice and returns false.
     fn offer_next_match(
         &mut self,
         site: &Site,

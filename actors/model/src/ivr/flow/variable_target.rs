@@ -1,5 +1,5 @@
-//! Resolves targets with variables, such as `extension:{n}`. Callers, carriers and lookups set these, so the result
-//! is confined to the kind of target that the site names, and to the call's client.
+//! Resolves flow targets that contain variables, such as `extension:{n}`. The values come from callers, carriers and
+//! lookups, so the result is restricted to the kind of target that the site names, and to the call's client.
 
 use super::lookup::{expand_bounded, placeholders};
 use super::{IvrAction, ScriptRun, Trigger};

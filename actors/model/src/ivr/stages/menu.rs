@@ -1,4 +1,4 @@
-//! An IVR menu or flow: its audio and call state.
+//! The audio and call state of a caller in an IVR menu or flow.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Ivr, RecordedAnswer, Stage};

@@ -1,4 +1,4 @@
-//! IVR stages: their audio and call state. Their event handlers are in the engine.
+//! Defines the audio and the reported call state of each IVR stage. The stages' event handlers are in the engine.
 
 mod bot;
 mod menu;

@@ -1,4 +1,4 @@
-//! Secure DTMF entry: its audio and call state.
+//! The audio and call state during secure DTMF entry.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{SecureDtmf, Stage};

@@ -1,4 +1,4 @@
-//! A TTS preview: its audio and call state.
+//! The audio of a text-to-speech preview.
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};

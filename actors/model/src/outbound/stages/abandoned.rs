@@ -1,4 +1,4 @@
-//! An abandon message: its audio and call state.
+//! The audio and call state while the abandon message is played to a callee for whom no agent was available.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{AbandonMessage, AbandonStep, Stage};

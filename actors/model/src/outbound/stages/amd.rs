@@ -1,4 +1,4 @@
-//! Answering machine detection: its audio and call state.
+//! The audio of the answering-machine detection stage.
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};

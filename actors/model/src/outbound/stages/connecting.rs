@@ -1,4 +1,4 @@
-//! A campaign call that awaits an agent: its audio and call state.
+//! The call state of an answered campaign call that is waiting for an agent.
 
 use crate::call::CallRow;
 use crate::call::stage::{AwaitingAgent, Stage};

@@ -1,4 +1,5 @@
-//! Outbound campaign stages: their audio and call state. Their event handlers are in the engine.
+//! Defines the audio and the reported call state of each outbound campaign stage. The stages' event handlers are in the
+//! engine.
 
 mod abandoned;
 mod amd;

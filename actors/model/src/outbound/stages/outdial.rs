@@ -1,4 +1,4 @@
-//! A campaign call being dialled: its audio and call state.
+//! The call state of a campaign call while the callee is being dialled.
 
 use crate::call::CallRow;
 use crate::call::stage::{Outdial, Stage};
@@ -27,7 +27,8 @@ impl StageView for Outdial {
         CallState::Ringing
     }
 
-    /// The callee would be rung a second time, unless the INVITE is continued (`continuable_leg`).
+    /// The call is dropped on failover, because resuming it would ring the callee a second time. The exception is when
+    /// the new owner can continue the pending INVITE (see `continuable_leg`).
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

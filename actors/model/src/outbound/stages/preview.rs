@@ -1,4 +1,4 @@
-//! Preview dialling: its audio and call state.
+//! The call state while an agent previews a task, and the DTMF digit that dials it.
 
 use crate::call::CallRow;
 use crate::call::stage::Preview;

@@ -79,12 +79,13 @@ pub fn lead_partition(tenant: &TenantId, list: ListId, zone: u32, is_priority: b
     append_u64(prefix, (u64::from(zone) << 1) | u64::from(is_priority))
 }
 
-/// Prefix of the index of a campaign's leads with one ID, newest first.
+/// Prefix of the index of a campaign's leads whose external ID has this hash, newest first.
 pub fn by_external_id(tenant: &TenantId, campaign: &CampaignName, hash: u64) -> Vec<u8> {
     append_u64(index_prefix(tenant, b'i', campaign.as_str()), hash)
 }
 
-/// Prefix of the index of a campaign's waiting tasks that are on no list, ordered by when any agent may take them.
+/// Prefix of the index of a campaign's waiting tasks that belong to no lead list. They are ordered by the time at which
+/// they become available to any agent.
 pub fn waiting(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     index_prefix(tenant, b'w', campaign.as_str())
 }

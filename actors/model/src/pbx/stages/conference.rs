@@ -42,7 +42,7 @@ impl StageView for Conference {
             return Audio::ConferenceTone(tone, self.tone_count);
         }
         let mut others = self.others(call, leg.id);
-        // A bridge cannot be muted in one direction.
+        // A moderated room always uses the mixer, because a plain bridge cannot be muted in one direction only.
         if let Some(room) = self.moderation.as_ref().filter(|_| !others.is_empty()) {
             others.retain(|other| room.is_audible(*other));
             return Audio::Mix(others);

@@ -19,7 +19,7 @@ impl StageView for Consulting {
             _ if call.is_caller_leg(leg) => call.hold_audio(),
             Some(other) if other.held => call.hold_audio(),
             Some(other) => Audio::Bridge(other.id),
-            // Signals that the consultation target can be dialled.
+            // The tone prompts the initiator to dial the consultation target.
             None if leg.id == self.initiator => Audio::Tone(ConfirmationTone::Success),
             None => Audio::Silence,
         }

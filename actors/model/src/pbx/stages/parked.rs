@@ -44,7 +44,8 @@ impl CallRow {
         }
     }
 
-    /// True while the parking slot is announced to this leg, the parker. Nothing plays while the leg is on hold.
+    /// True while the slot number is being announced on this leg, which belongs to the party who parked the call.
+    /// Nothing plays while the leg is on hold.
     pub fn is_announcing_slot_to(&self, leg: LegId) -> bool {
         matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|announcement| announcement.leg == leg))
             && self.leg(leg).is_some_and(|leg| !leg.held)

@@ -43,7 +43,7 @@ impl CallRow {
         capture.map(|capture| capture.recording)
     }
 
-    /// The caller's finished recording. The caller waits until it is on two nodes.
+    /// The caller's finished recording, while the caller waits for it to be replicated to two nodes.
     pub fn replicating_recording(&self) -> Option<CallerRecording> {
         let capture = self.record_phase().filter(|capture| capture.is_done);
         capture.map(|capture| capture.recording)

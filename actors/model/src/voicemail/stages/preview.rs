@@ -20,7 +20,7 @@ impl StageView for VoicemailPreview {
         }
     }
 
-    /// The callback is offered again instead.
+    /// A preview is not resumed after a failover; the callback is offered again instead.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

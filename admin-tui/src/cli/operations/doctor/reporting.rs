@@ -5,11 +5,11 @@ use strowger_api::{ReportingCopy, ops};
 use super::{Check, Outcome, check};
 use crate::cli::Session;
 
-/// `None` for a scoped login, or a node that lacks the route.
+/// Returns `None` if the token's scope forbids the request, or the node lacks the API route.
 pub(super) fn run(session: &Session) -> Option<Check> {
     let copies: Vec<ReportingCopy> = session.client.call(ops::reporting_status()).ok()?;
     let has = |state: &str| copies.iter().any(|copy| copy.state == state);
-    // At worst a warning, since calls do not depend on it.
+    // This check never fails, since calls do not depend on the reporting database.
     let outcome = if has("failed") || has("behind") {
         Outcome::Warning
     } else if has("unknown") {

@@ -6,7 +6,7 @@ use super::{Check, Outcome, alarms_with_remedy, check};
 
 const NAME: &str = "address routing";
 
-/// `None` without routed addresses or a failing hook.
+/// Returns `None` if there are no routed addresses and no failing hook.
 pub(super) fn run(cluster: &Cluster, nodes: &[Node], alarms: &[Alarm]) -> Option<Check> {
     let addresses = cluster.service_addresses.iter();
     let mut problems = ["SW1233", "SW1234"].map(|code| alarms_with_remedy(alarms, code)).concat();

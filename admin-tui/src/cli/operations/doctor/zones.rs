@@ -7,7 +7,7 @@ use crate::cli::Session;
 
 const NAME: &str = "zones";
 
-/// `None` for a cluster without zones, or a scoped login.
+/// Returns `None` if the cluster has no zones, or the token's scope forbids listing them.
 pub(super) fn run(session: &Session, nodes: &[Node], alarms: &[Alarm]) -> Option<Check> {
     let unzoned = nodes.iter().filter(|node| node.zone.is_none());
     let mut problems: Vec<String> = unzoned.map(|node| format!("{} has no zone", node.id)).collect();

@@ -1,4 +1,4 @@
-//! Country settings for a new site. For an unknown country, the user gives the calling code.
+//! Country settings for a new site. For a country that is not in the built-in list, the user enters its calling code.
 
 use strowger_types::countries;
 

@@ -13,8 +13,8 @@ use strowger_model::site::Site;
 use super::{Change, Checkpoint, Projected, ReportingDbError, Selection, Sink, SourceKey, limits, sources};
 use crate::tables::{self, Projector};
 
-/// Advances a replica towards `view`, which must continue its checkpoint. False if only the cursor moved and nothing
-/// was written. After an error, discard both the transaction and the checkpoint.
+/// Applies one batch of changes from `view`, which must be able to resume from `checkpoint`. Returns false if only the
+/// cursor moved and nothing was written. After an error, discard both the transaction and the checkpoint.
 pub(crate) fn advance(
     sink: &mut dyn Sink,
     checkpoint: &mut Checkpoint,
@@ -219,7 +219,7 @@ fn source_key(table: Table, key: &[u8]) -> SourceKey {
 fn estimate_percent(view: &JournalView<'_>, checkpoint: &Checkpoint, all: &BTreeSet<Table>) -> u8 {
     let (mut total, mut left) = (0, 0);
     for table in all {
-        // Rows that are still in memory have no size, and then each table counts the same.
+        // Rows that are still in memory report no size. Adding 1 weights the tables equally in that case.
         total += 1 + view.bytes_from(*table, &[]);
         if let Some(after) = checkpoint.scans.get(&(*table as u8)) {
             left += 1 + view.bytes_from(*table, after.as_deref().unwrap_or_default());

@@ -12,7 +12,8 @@ use super::{ReportingDbError, SourceKey};
 pub(crate) struct Checkpoint {
     /// All changes up to this log index are applied.
     pub cursor: u64,
-    /// The newest entry that any row may reflect, since rows are reread after their change.
+    /// The newest log entry that any row may reflect. It can be ahead of `cursor`, because changed rows are read at
+    /// their latest value.
     pub seen: Position,
     /// The fingerprint of the projector; empty until there is a site.
     pub projector: String,

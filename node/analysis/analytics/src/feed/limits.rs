@@ -14,7 +14,8 @@ pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// Source rows per transaction. New changes and readers wait for at most one such batch.
 pub const BATCH_ROWS: usize = 1_000;
 
-/// A backfill ends its transaction early after this long, so that an overloaded node still feeds new changes in time.
+/// A backfill ends its transaction early after this long, so that an overloaded node still applies new changes
+/// promptly.
 pub const BATCH_TIME: Duration = Duration::from_millis(500);
 
 /// Backfill rows between two checks of [`BATCH_TIME`].
@@ -23,7 +24,7 @@ pub const CHUNK_ROWS: usize = 250;
 /// Bytes of source rows projected per batch.
 pub const BATCH_BYTES: usize = 2 << 20;
 
-/// Rows per read of a backfill, by which it may exceed [`BATCH_BYTES`].
+/// Rows per backfill read. A batch may exceed [`BATCH_BYTES`] by up to one read.
 pub const SCAN_ROWS: usize = 50;
 
 /// Maximum unreadable source rows tracked in the checkpoint. More indicate a systematic error, which stops the feed.
@@ -38,16 +39,19 @@ pub const WAL_BACKFILL_BYTES: u64 = 64 << 20;
 /// Above this WAL size, all writes pause until the readers that pin it have finished.
 pub const WAL_BYTES_MAX: u64 = 512 << 20;
 
-/// Minimum file size for eviction when the disk is full; a smaller file would free too little.
+/// When the disk is full, the database file is deleted if it is at least this large; a smaller one would free too
+/// little.
 pub const EVICT_BYTES_MIN: u64 = 32 << 20;
 
 /// How long a purge waits for the replicas to catch up. It is retried every minute.
 pub const PURGE_WAIT: Duration = Duration::from_secs(10);
 
-/// A PostgreSQL writer that is silent for this long is replaced. With [`BATCH_INTERVAL`], that takes less than 10 s.
+/// Another node takes over from a PostgreSQL writer that has not written for this long. Including [`BATCH_INTERVAL`],
+/// failover takes less than 10 s.
 pub const WRITER_LEASE: Duration = Duration::from_secs(5);
 
-/// After this long without a write, a follower concludes that PostgreSQL's position is from a log that was lost.
+/// If PostgreSQL's checkpoint is beyond a follower's log and has not been written for this long, the follower concludes
+/// that those log entries were lost.
 pub const LOST_LOG_AFTER: Duration = Duration::from_secs(30);
 
 /// The timeout of connecting to PostgreSQL, and of unacknowledged TCP data.
@@ -61,5 +65,5 @@ pub const DDL_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// Above this lag, a replica is reported as behind, and raises an alarm if it is failing.
 pub const LAG_MAX: Duration = Duration::from_secs(10);
 
-/// Above this lag, the alarm is raised even without an error. A bulk import may cause a shorter lag.
+/// Above this lag, the alarm is raised even without an error. It is high enough to tolerate the lag of a bulk import.
 pub const LAG_ALARM: Duration = Duration::from_secs(120);

@@ -1,7 +1,8 @@
-//! The change feed: rereads changed rows, and replaces their projections in a replica.
+//! The change feed, which keeps a reporting replica up to date: it rereads each changed source row and replaces the
+//! reporting rows derived from it.
 //!
-//! A backfill does the same for key ranges, between batches of changes. Both are idempotent, so they may overlap, and a
-//! backfill also repairs a replica in place.
+//! Between batches of changes, a backfill does the same for whole key ranges. Both are idempotent, so they may overlap,
+//! and a backfill can repair a replica in place.
 
 mod batch;
 mod checkpoint;
@@ -31,7 +32,7 @@ pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 /// A row of a reporting table.
 pub(crate) type Projected = (SourceKey, Vec<Value>);
 
-/// The rows of a reporting table that are replaced.
+/// The reporting rows to replace, selected by source key.
 pub(crate) enum Selection {
     Keys(Vec<SourceKey>),
     /// From the first key, up to but excluding the second.
@@ -40,7 +41,7 @@ pub(crate) enum Selection {
 
 /// An open transaction on a replica.
 pub(crate) trait Sink {
-    /// The sources of the rows that have one of `values` in `column`.
+    /// The source keys of the rows that have one of `values` in `column`.
     fn sources_where(
         &mut self,
         table: &TableDecl,
@@ -55,12 +56,12 @@ pub(crate) trait Sink {
         Ok(())
     }
 
-    /// The source tables of its search index, if it has one.
+    /// The source tables that feed this sink's search index; empty if it has none.
     fn indexed(&self) -> &'static [Table] {
         &[]
     }
 
-    /// Updates that index. A single CDR may come already decoded.
+    /// Updates the search index. For a single changed CDR, the caller may pass the already decoded row.
     fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change], _: Option<&CdrRow>) -> Result<(), ReportingDbError> {
         Ok(())
     }

@@ -17,7 +17,8 @@ use crate::postgres::PostgresReplica;
 impl Analytics {
     /// Runs the SQLite feed loop.
     pub async fn run_sqlite(self: Arc<Self>, alarms: NodeAlarms) {
-        // A dedicated runtime makes the feed's CPU time visible. Without one, it shares the caller's.
+        // A dedicated runtime lets the feed's CPU time be measured separately. If it cannot be created, the feed uses
+        // the caller's.
         let side = SideRuntime::strict("reporting-feed");
         let runtime = side.as_ref().map_or_else(|_| Handle::current(), |side| side.handle().clone());
         let mut head = self.cluster.journal_head();
@@ -79,7 +80,7 @@ impl Analytics {
         }
     }
 
-    /// Limits a backfill to a third of a core while there are calls.
+    /// Throttles a backfill to a third of a CPU core while calls are in progress.
     async fn yield_to_calls(&self, started: Instant) {
         let has_calls = !self.state.read().calls.is_empty();
         if has_calls {

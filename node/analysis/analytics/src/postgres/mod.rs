@@ -1,7 +1,8 @@
-//! The PostgreSQL replica, which any configured node can feed.
+//! The PostgreSQL replica, which any configured node can write to.
 //!
-//! Each transaction locks the row in `strowger._feed`, and reads its checkpoint from there. That lock provides fencing:
-//! a former writer has no state with which it could overwrite newer rows. The writer's lease only avoids contention.
+//! Each write transaction locks the row in `strowger._feed` and reads the checkpoint from it. This provides fencing:
+//! nodes keep no checkpoint between transactions, so a former writer cannot overwrite newer rows. The writer's lease
+//! only avoids lock contention.
 
 mod schema;
 mod session;
@@ -46,7 +47,8 @@ impl PostgresReplica {
         Self { cluster, state, config, stop, session: FairMutex::default(), health: Mutex::default() }
     }
 
-    /// Feeds one batch, or observes the node that does. True if this node has more to write.
+    /// Writes one batch if this node is the writer, and otherwise reads the writer's progress. Returns true if this
+    /// node has more to write.
     pub fn step(&self) -> bool {
         let started = Instant::now();
         let outcome = self.transaction(|session| self.feed(session));
@@ -67,7 +69,8 @@ impl PostgresReplica {
         }
     }
 
-    /// Makes the writer rewrite all rows in place. With `take_over`, they may be another cluster's.
+    /// Clears the checkpoint, so that the writer rewrites all rows in place. `take_over` allows overwriting another
+    /// cluster's data.
     pub fn resync(&self, take_over: bool) -> Result<(), ReportingDbError> {
         let cluster = self.cluster.cluster_id().to_string();
         self.transaction(|session| {
@@ -133,7 +136,7 @@ impl PostgresReplica {
         let index = view.position().index;
         let mut checkpoint = match &control.checkpoint {
             Some(stored) if view.can_resume(stored.cursor, stored.seen) => stored.clone(),
-            // The last writer was ahead of this node, or had written rows that this one still holds back.
+            // The replica already reflects log entries that are not yet visible on this node, so wait for them.
             Some(stored) if stored.seen.index > index && !self.is_lost(stored.seen.index, control) => {
                 return Ok(false);
             }

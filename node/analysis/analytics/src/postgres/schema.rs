@@ -23,7 +23,8 @@ pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), Repo
         return Err(ReportingDbError::Postgres("the database's encoding must be UTF8".to_owned()));
     }
     session.execute_batch("SELECT pg_advisory_xact_lock(hashtext('strowger'))")?;
-    // IF NOT EXISTS would need the privilege even where an administrator has created the schema.
+    // `CREATE SCHEMA IF NOT EXISTS` would require the CREATE privilege even if an administrator has already created the
+    // schema.
     if !session.is_true("EXISTS (SELECT FROM pg_namespace WHERE nspname = 'strowger')")? {
         session.execute_batch("CREATE SCHEMA strowger")?;
     }

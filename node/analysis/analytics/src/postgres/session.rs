@@ -17,7 +17,8 @@ use crate::feed::{ReportingDbError, limits};
 
 pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
-/// Drop it after any error, which rolls back its transaction. Use it on a runtime's blocking pool.
+/// A connection to PostgreSQL, for use on a runtime's blocking pool. Drop it after any error, which rolls back its
+/// transaction.
 pub(super) struct Session {
     client: Client,
     driver: Driver,

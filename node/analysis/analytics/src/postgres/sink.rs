@@ -60,7 +60,8 @@ impl Sink for Session {
     }
 }
 
-/// A value in PostgreSQL's input format. One that PostgreSQL rejects would fail its batch forever.
+/// Formats a value in PostgreSQL's input syntax. The result must be valid, since a rejected value would fail its batch
+/// on every retry.
 fn input_text(value: &Value) -> Option<String> {
     if let Value::Date(day) = value
         && day.year() < 1

@@ -1,10 +1,10 @@
-//! Traces the values of a query result to their owners, so that an erasure deletes only the stored reports that contain
-//! its subject's data.
+//! Traces the values in a query result to the people they belong to (their owners), so that an erasure deletes only the
+//! stored reports that contain the erased person's data.
 //!
-//! SQL can rename and combine columns freely, so values are matched, not columns. A **fingerprint** is the hash of a
-//! value and its owner. A result is stale once all fingerprints behind one of its values are gone from the database.
-//! Text that matches nothing may encode anyone's data, and is stale after any erasure. All functions scan tables, and
-//! block.
+//! SQL can rename and combine columns freely, so tracing matches values rather than columns. A **fingerprint** is the
+//! hash of a value and its owner. A result is stale once any of its values has no fingerprint left in the database.
+//! Text that matches no stored value could encode anyone's data, so it makes the result stale after any erasure. All
+//! functions scan tables and block.
 
 mod scan;
 mod trace;
@@ -18,12 +18,12 @@ pub use self::trace::trace;
 use crate::ReportingDbError;
 use crate::query::{columns, tables};
 
-/// The personal data in a result. The default has none.
+/// Records whose personal data a query result contains. The default value means none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The personal columns that were read, by table.
     columns: BTreeMap<String, BTreeSet<String>>,
-    /// The fingerprints behind each personal value.
+    /// For each personal value in the result, the fingerprints of its possible owners.
     values: BTreeSet<BTreeSet<u64>>,
 }
 

@@ -10,7 +10,8 @@ pub(super) struct SourceValue<'a> {
     /// Normalised.
     pub text: String,
     pub column: &'a Column,
-    /// The customer, else the address, else the row. `None` if the value is not personal.
+    /// Identifies the value's owner: the row's customer ID, or else its address or number, or else its source key.
+    /// `None` if the value is not personal.
     pub owner: Option<&'a [u8]>,
 }
 
@@ -76,13 +77,13 @@ pub(super) fn master_data(db: &Connection, visit: &mut dyn FnMut(&str)) -> rusql
     Ok(())
 }
 
-/// The callback's flag marks the keys of JSON objects.
+/// Visits each matchable part of a value. The callback's second argument is true for the key of a JSON object.
 fn visit_parts(text: &str, kind: Type, visit: &mut dyn FnMut(&str, bool)) {
     if kind == Type::Json {
         return visit_json_parts(&serde_json::from_str(text).unwrap_or_default(), visit);
     }
     visit(text, false);
-    // A masked e-mail address keeps its domain.
+    // Masking leaves the domain of an e-mail address visible, so the domain can appear in a result alone.
     if let Some((_, domain)) = text.rsplit_once('@') {
         visit(domain, false);
     }

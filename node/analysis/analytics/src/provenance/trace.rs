@@ -1,4 +1,5 @@
-//! Matches the cells of a result, and the phrases within them, with the values that its statement may have read.
+//! Traces a query result by matching its cells, and the phrases within them, against the stored values that the
+//! statement may have read.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -13,7 +14,7 @@ use crate::ReportingDbError;
 use crate::query::{columns_in, is_aggregate, tables_in};
 use crate::tables::{Column, Sensitivity, Type};
 
-/// A value with more owners than this is a category, such as a region.
+/// A value shared by more owners than this is treated as a category, such as a region, rather than as personal data.
 const OWNERS_MAX: usize = 10;
 /// A number with more digits than this may be an identifier, as in number masking.
 const STATISTIC_DIGITS_MAX: usize = 6;
@@ -26,7 +27,8 @@ const PHRASES_MAX: usize = 100_000;
 #[derive(Default)]
 struct Origin {
     fingerprints: BTreeSet<u64>,
-    /// The fingerprints in which the phrase is a customer ID, regardless of other values with the same text.
+    /// The fingerprints of the occurrences where the phrase is a customer ID. They are kept apart from other values
+    /// with the same text.
     ids: BTreeSet<u64>,
     is_plain: bool,
     is_master_data: bool,
@@ -136,7 +138,8 @@ impl Tracer {
                 values.extend((origin.fingerprints.len() <= OWNERS_MAX).then(|| origin.fingerprints.clone()));
             }
         }
-        // A row of a list can identify a person by a combination of shared values.
+        // In a result that is not aggregated, a combination of shared values can identify a person, so attribute the
+        // row to the owners of its rarest value.
         if !self.is_aggregate
             && ids.is_empty()
             && let Some(rarest) = texts.into_iter().min_by_key(|fingerprints| fingerprints.len())

@@ -1,4 +1,5 @@
-//! Custom SQL functions. Only the views can call the internal ones, because they are not registered during validation.
+//! Custom SQL functions. The internal ones are not registered while a statement is validated, so only the views can
+//! call them, not user SQL.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use strowger_platform::masking::{HIDDEN, Mask};
 
 use super::{Masking, NameRanges};
 
-/// Starts the tag of a masked value: a hash with a per-query key, so that joins and groups stay exact. It is a Unicode
-/// noncharacter.
+/// A Unicode noncharacter that separates a masked value from its tag. The tag is a hash of the original value under a
+/// per-query key, so that joins and grouping still distinguish masked values.
 const TAG: char = '\u{fdd0}';
 const TAG_DIGITS: usize = 16;
 
@@ -75,7 +76,8 @@ fn add_text_function(
     db.create_scalar_function(name, 1, flags(), move |context| Ok(context.get_raw(0).as_str().ok().and_then(&function)))
 }
 
-/// The arguments are a set's index, comma-separated names, an id or time, and optionally the last time of a span.
+/// Implements `_any` and `_all`. The SQL arguments are an index into `sets`, comma-separated names, an id or time, and
+/// optionally the inclusive end of a time span.
 fn is_in_scope(context: &Context<'_>, sets: &[NameRanges], needs_all: bool) -> Option<bool> {
     let number = |index| u64::try_from(context.get_raw(index).as_i64().ok()?).ok();
     let set = sets.get(usize::try_from(number(0)?).ok()?)?;

@@ -18,7 +18,7 @@ pub(super) fn add(db: &Connection) -> Result<()> {
     db.create_aggregate_function("percentile", 2, flags(), Percentile)
 }
 
-/// Text counts too, because custom fields store their numbers as text.
+/// Reads an argument as a number. Text is parsed too, because custom fields store their numbers as text.
 fn number(context: &Context<'_>, index: usize) -> Option<f64> {
     match context.get_raw(index) {
         ValueRef::Integer(value) => Some(value as f64),

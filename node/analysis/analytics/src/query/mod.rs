@@ -33,10 +33,10 @@ pub use self::viewer::{Masking, NameRanges, RowFilter, Viewer};
 pub use self::views::{columns, tables};
 use crate::tables::format_time;
 
-/// The parameters that a period sets.
+/// The SQL parameters that describe the reporting period.
 pub const PERIOD_PARAMETERS: [&str; 4] = [":from", ":to", ":first_day", ":last_day"];
 
-/// A query with everything that its process needs.
+/// A query, with all the inputs that the child process needs to run it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Job {
     /// The SQLite file; `None` only validates the statement.
@@ -95,7 +95,7 @@ impl Job {
 
 /// Checks a statement against the documented tables without running it, and returns its columns. Blocks.
 pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
-    // Each site edit reads all saved reports again, which would cost a process each.
+    // Cache results: every site edit revalidates all saved reports, and each validation would spawn a process.
     static VALID: Mutex<BTreeMap<String, Vec<String>>> = Mutex::new(BTreeMap::new());
     if let Some(columns) = VALID.lock().get(sql) {
         return Ok(columns.clone());
@@ -110,7 +110,7 @@ pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
     Ok(columns)
 }
 
-/// True for the unchanged SQL of a standard report, which is safe to compile without a process.
+/// True for the unmodified SQL of a standard report, which is trusted and can be compiled in this process.
 fn is_standard(sql: &str) -> bool {
     let parts = include_str!("../../../../../docs/reports.toml").split(r#"""""#);
     parts.skip(1).step_by(2).any(|standard| standard.trim_start() == sql)

@@ -22,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
-/// Declares that this binary serves `sql-query`. Others, such as tests, run queries on the calling thread.
+/// Runs queries in child processes from now on. Call it only in a binary that has the `sql-query` subcommand; others,
+/// such as tests, run queries on the calling thread.
 pub fn enable() {
     IS_ENABLED.store(true, Ordering::Relaxed);
 }
@@ -105,7 +106,7 @@ fn read_job() -> io::Result<Job> {
         let limit = Some(getrlimit(resource).maximum.map_or(limit, |hard| hard.min(limit)));
         setrlimit(resource, Rlimit { current: limit, maximum: limit })?;
     }
-    // A site change waits for validation, which is short.
+    // Validation is short and a site change waits for it, so only real queries run at a lower priority.
     if job.path.is_some() {
         // It fails if the priority is lower already.
         let _ = setpriority_process(None, limits::NICE);

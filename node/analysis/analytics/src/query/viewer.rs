@@ -19,14 +19,15 @@ pub struct Viewer {
     pub masking: Masking,
 }
 
-/// The scope of some queues, of some teams or of a client.
+/// A row-level access filter that restricts a viewer to some queues, some teams or one client.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RowFilter {
-    /// A client's own name, by row id; `None` for queues.
+    /// The client's name, with the row ids for which it is in scope; `None` unless this is a client's filter.
     pub client: Option<NameRanges>,
     /// Queues, by row id.
     pub queues: NameRanges,
-    /// A team lead's agents, by row id. They select the history rows, and `queues` grants only totals.
+    /// A team lead's agents, by row id. If set, they determine which history rows are visible, and `queues` grants
+    /// access only to totals.
     pub members: Option<NameRanges>,
     /// Campaigns, by row id.
     pub campaigns: NameRanges,
@@ -38,7 +39,7 @@ pub struct RowFilter {
     pub dated_owners: NameRanges,
 }
 
-/// The ids or times for which each name is in scope. A reused name has gaps.
+/// The ranges of row ids or times for which each name is in scope. A name that was reused by another owner has gaps.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NameRanges(BTreeMap<String, Vec<Range<u64>>>);
 
@@ -79,7 +80,7 @@ impl RowFilter {
 }
 
 impl NameRanges {
-    /// Tabulates a rule whose result changes only at `bounds`.
+    /// Adds a name with the ranges in which `is_visible` is true. Its result may change only at `bounds`.
     pub fn add(&mut self, name: &str, bounds: impl IntoIterator<Item = u64>, is_visible: impl Fn(u64) -> bool) {
         let bounds: BTreeSet<u64> = bounds.into_iter().chain([0, u64::MAX]).collect();
         let mut ranges: Vec<Range<u64>> = Vec::new();

@@ -1,4 +1,5 @@
-//! The searchable terms of each kind of row. A filter may only use a term that every matching row gets here.
+//! Builds the index terms for each kind of row. A search may filter on a term only if this module adds it to every
+//! matching row.
 
 use strowger_model::attribution::Attribution;
 use strowger_model::call::LegRole;
@@ -122,7 +123,7 @@ impl Document {
         let mut document = Self::default();
         document.add_all(Field::Customer, &row.content.customer);
         document.add_all(Field::Client, &row.content.client);
-        // The site decides which field is the product.
+        // Index every field value, because the site configuration determines which field holds the product.
         document.add_all(Field::Product, row.content.fields.values());
         document.add_texts(&case_texts(row, callback_number(rows, row)));
         document

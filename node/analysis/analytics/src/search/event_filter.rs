@@ -1,4 +1,5 @@
-//! Skips other people's events without decoding them. Events are too numerous and short-lived to index.
+//! A byte-level prefilter that skips events unrelated to a data subject without decoding them. Events are too numerous
+//! and short-lived to index.
 
 use strowger_model::crm::DataSubject;
 use strowger_model::ids::CustomerId;
@@ -20,7 +21,7 @@ impl<'a> EventFilter<'a> {
         let texts = person.emails.iter().chain(person.attributable_addresses()).chain([&person.name]);
         let words = texts.map(String::as_str).chain(person.ids().map(CustomerId::as_str));
         Self {
-            // In a text, a leading `+` counts towards the minimum length.
+            // One digit fewer than the minimum, because in free text a leading `+` counts towards a number's length.
             number_suffixes: numbers.map(|number| last_digits(&number.to_string(), DIGITS_MIN - 1)).collect(),
             words: words.filter(|word| !word.is_empty()).collect(),
         }

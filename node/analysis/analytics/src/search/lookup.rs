@@ -1,4 +1,5 @@
-//! Reads the index. Every lookup blocks, and returns `None` if the caller must scan instead.
+//! Search index lookups. Every lookup blocks, and returns `None` if the index cannot answer it and the caller must scan
+//! the store instead.
 
 use std::cell::{Cell, OnceCell};
 use std::ops::Range;
@@ -14,7 +15,7 @@ use crate::Analytics;
 
 /// How long a search waits for the latest writes to be indexed.
 const CATCH_UP: Duration = Duration::from_secs(2);
-/// The wait during a backfill, which only a small store finishes in time.
+/// The shorter timeout during a backfill, which would finish in time only for a small store.
 const CATCH_UP_BACKFILL: Duration = Duration::from_millis(100);
 
 /// A snapshot of the index, taken at the first lookup, with every write that the node had applied by then.
@@ -76,7 +77,8 @@ impl<'a> SearchIndex<'a> {
         self.read(|db| store::contacts(db, query, before, limit))
     }
 
-    /// The selected queues, agents, outcomes or dispositions, including those that the site no longer has.
+    /// The indexed queue, agent, outcome or disposition names that `is_selected` accepts, including names since removed
+    /// from the site.
     pub fn names(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Option<Vec<String>> {
         let mut names = self.read(|db| store::names(db, field))?;
         names.retain(|name| is_selected(name));

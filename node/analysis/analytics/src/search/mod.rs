@@ -1,7 +1,7 @@
 //! The search index: contentless FTS5 tables in the reporting database.
 //!
-//! Invariant: a lookup returns a superset of the matching rows, or nothing at all if the index is incomplete. Callers
-//! read each candidate from the store and decide there, so scope and masking need no rules here.
+//! Invariant: a lookup returns a superset of the matching rows, or `None` if the index is incomplete. Callers load each
+//! candidate from the store and check it themselves, so the index need not apply access scopes or masking.
 
 mod documents;
 mod event_filter;

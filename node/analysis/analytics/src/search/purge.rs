@@ -7,7 +7,7 @@ use super::store::COLLECTIONS;
 /// Pages written per merge step, during which the feed is blocked.
 const STEP_PAGES: i32 = 500;
 
-/// A merge of all segments, which covers the deletions before its first step.
+/// An incremental merge of all index segments, which removes the terms of documents deleted before its first step.
 #[derive(Default)]
 pub(crate) struct Purge {
     collection: usize,
@@ -15,7 +15,7 @@ pub(crate) struct Purge {
 }
 
 impl Purge {
-    /// True once it is complete. The index may be written between steps.
+    /// Runs one merge step, and returns true once the purge is complete. The index may be written between steps.
     pub fn step(&mut self, db: &Connection) -> Result<bool> {
         self.merge(db, STEP_PAGES)
     }
@@ -33,8 +33,8 @@ impl Purge {
             self.collection += usize::from(!self.is_merging);
             return Ok(false);
         }
-        // Without a new segment, FTS5 would resume an unfinished merge, whose output may have the deleted terms.
-        // With a higher `usermerge`, new segments could stall this one.
+        // Add a dummy segment first. Otherwise FTS5 would resume an unfinished merge, whose output may contain the
+        // deleted terms. Also set `usermerge` to 2, since with a higher value new segments could stall this merge.
         db.execute_batch(&format!(
             "INSERT OR REPLACE INTO {table} (rowid, terms) VALUES (0, 'x');
              INSERT INTO {table} ({table}, rank) VALUES ('usermerge', 2)"

@@ -81,7 +81,8 @@ impl Collection {
     }
 }
 
-/// Replaces a document of [`Collection::Rows`]. Most writes change only counters, and are skipped.
+/// Replaces a document of [`Collection::Rows`]. The write is skipped if the terms are unchanged, which is common
+/// because most row updates change only counters.
 pub(super) fn replace_row(db: &Connection, table: Table, key: &[u8], document: Option<Document>) -> Result<()> {
     let document = document.filter(|document| !document.terms.is_empty());
     let new_hash = document.as_ref().map(|document| hash(document.terms.as_bytes()).cast_signed());

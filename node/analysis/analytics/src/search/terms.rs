@@ -13,7 +13,7 @@ const WORD_BYTES: usize = 48;
 /// Maximum separators between the digit groups of one number, as in `030 / 1234`.
 const SEPARATORS_MAX: usize = 3;
 
-/// Maximum pairs in a query for two attributes.
+/// Maximum value pairs that a query on two attributes is expanded into.
 const PAIRS_MAX: usize = 64;
 /// Low-cardinality attributes, which are also indexed in pairs for calls. Intersecting two common terms takes time
 /// proportional to the history, even if no call has both.
@@ -73,7 +73,8 @@ pub enum Field {
     Word,
 }
 
-/// Separates texts that different logins may see, so that hidden words select no candidates.
+/// The category of an indexed text. Categories are indexed separately, so that words that a user may not see never
+/// produce candidates.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub enum Zone {
@@ -93,7 +94,7 @@ pub(super) struct Document {
     pub names: Vec<(Field, String)>,
     /// The call of an erased CDR, whose recordings must be marked.
     pub erased_call: Option<CallId>,
-    /// Its attributes among [`PAIRED`].
+    /// The attributes added so far whose field is in [`PAIRED`].
     paired: Vec<(Field, Attribute)>,
 }
 
@@ -111,7 +112,7 @@ impl Document {
         }
     }
 
-    /// Adds the pairs of the attributes so far.
+    /// Adds a combined term for each pair of [`PAIRED`] attributes added so far.
     pub fn add_pairs(&mut self) {
         let mut rest = std::mem::take(&mut self.paired);
         while let Some((field, attribute)) = rest.pop() {
@@ -127,7 +128,8 @@ impl Document {
         }
     }
 
-    /// Adds configured names, which stay listed after their rows are gone. Never use it for personal data.
+    /// Adds names from the site configuration, which remain in the name list after their rows are deleted. Never use it
+    /// for personal data.
     pub fn add_names(&mut self, field: Field, names: impl IntoIterator<Item = impl ToString>) {
         for name in names {
             let entry = (field, name.to_string());

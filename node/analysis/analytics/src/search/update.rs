@@ -23,7 +23,7 @@ pub(crate) fn schema() -> String {
     format!("/* terms {VERSION} of {:?} */ {}", sources(), store::schema())
 }
 
-/// The indexed source tables. All searchable text is personal data.
+/// The indexed source tables. All searchable text is personal data, so these are the tables indexed by data subject.
 pub(crate) fn sources() -> &'static [Table] {
     static SOURCES: LazyLock<Vec<Table>> = LazyLock::new(|| subjects::TABLES.iter().map(|table| table.table).collect());
     &SOURCES
@@ -82,7 +82,8 @@ fn replace_call(db: &Connection, rows: &dyn RowsRead, key: &[u8], document: Opti
     Ok(())
 }
 
-/// An erased CDR no longer names the person, so it cannot lead the erasure to its remaining recordings.
+/// Reindexes an erased call's recordings, to mark them as erased. The CDR no longer identifies the person, so the
+/// erasure could not otherwise find them.
 fn mark_recordings(db: &Connection, rows: &dyn RowsRead, call: CallId) -> Result<()> {
     for key in store::keys(db, Table::Recording, &Query::is(Field::Parent, call_link(call)), usize::MAX)? {
         let value = rows.get(Table::Recording, &key);
@@ -91,7 +92,8 @@ fn mark_recordings(db: &Connection, rows: &dyn RowsRead, call: CallId) -> Result
     Ok(())
 }
 
-/// Indexes the stored customer id, not the one after merges: a merge can be undone without a write here.
+/// Reindexes conversations under their stored customer id rather than the id after merges, because a merge can be
+/// undone without rewriting the conversation.
 fn update_conversations(db: &Connection, rows: &dyn RowsRead, ids: BTreeSet<u64>) -> Result<()> {
     for id in ids {
         let row =

@@ -79,7 +79,8 @@ impl Files {
         [&self.database, &self.wal, &self.shm, &self.vacuumed].into_iter().try_for_each(|path| remove(path))
     }
 
-    /// Replaces the closed database. It is unlinked first, so that no crash leaves it without its WAL.
+    /// Replaces the closed database with its vacuumed copy. The database is unlinked before its WAL, so that a crash
+    /// cannot leave it without the WAL.
     pub fn install_vacuumed(&self) -> io::Result<()> {
         for path in [&self.database, &self.wal, &self.shm] {
             remove(path)?;
@@ -100,7 +101,7 @@ impl Files {
         let [database, wal, shm] = [&self.database, &self.wal, &self.shm].map(|path| fs::metadata(path).ok());
         FileFingerprint {
             inodes: [&database, &wal, &shm].map(|file| file.as_ref().map(MetadataExt::ino)),
-            // Readers write to the shared memory.
+            // The `-shm` file is excluded, because readers also write to it.
             contents: [database, wal].map(|file| file.map(|file| (file.len(), file.mtime(), file.mtime_nsec()))),
         }
     }

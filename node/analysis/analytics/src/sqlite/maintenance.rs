@@ -37,8 +37,8 @@ impl SqliteReplica {
         }
     }
 
-    /// `secure_delete` misses the stale cells that page splits leave behind, so the file is rewritten. The new one has
-    /// its own cursor, from which the feed repeats the changes that were made meanwhile.
+    /// Rewrites the database file, because `secure_delete` misses the stale cells that page splits leave behind. The
+    /// copy includes the feed's checkpoint, so changes made during the rewrite are replayed afterwards.
     fn vacuum(&self) -> Result<(), ReportingDbError> {
         if !self.catch_up(limits::PURGE_WAIT)?.is_current {
             return Err(ReportingDbError::Behind);

@@ -177,7 +177,8 @@ impl SqliteReplica {
         }
         let usable = slot.take().filter(|writer| {
             let Checkpoint { cursor, seen, .. } = writer.checkpoint;
-            // A power loss can undo applied entries, which the node then applies again.
+            // After a power loss, the file may be ahead of the node's applied state. It stays usable if the node is
+            // about to replay those entries.
             let awaits_replay = || seen.index > view.position().index && seen.index <= self.cluster.stats().last_log;
             view.can_resume(cursor, seen) || awaits_replay()
         });
@@ -191,7 +192,7 @@ impl SqliteReplica {
         let transaction = db.transaction()?;
         transaction.execute_batch(&sink::schema())?;
         transaction.execute("UPDATE _feed SET identity = ?", [self.identity()])?;
-        // Otherwise the first batch saves it, with its scans.
+        // With a site, the first batch saves the checkpoint instead, together with its pending backfill scans.
         if feed::current_site(&self.state).is_none() {
             sink::save(&transaction, &checkpoint)?;
         }
@@ -200,7 +201,8 @@ impl SqliteReplica {
         Ok(slot.insert(Writer { db, checkpoint, fingerprint }))
     }
 
-    /// The writer's cache would hide external modifications of the files.
+    /// Discards the replica if another process has modified its files, which the writer's page cache would otherwise
+    /// hide.
     fn discard_if_modified(&self, slot: &mut Option<Writer>) -> Result<(), ReportingDbError> {
         if slot.as_ref().is_none_or(|writer| writer.fingerprint == self.files.fingerprint()) {
             return Ok(());
@@ -233,7 +235,8 @@ fn is_full(space: DiskSpace) -> bool {
     space.classify(DiskStatus::Normal) == DiskStatus::Full
 }
 
-/// True if writing `bytes` leaves twice the space below which the node refuses calls.
+/// True if, after writing `bytes`, the free space is still at least twice the threshold at which the node refuses
+/// calls.
 fn has_disk_space(space: DiskSpace, bytes: u64) -> bool {
     let free = space.free.saturating_sub(bytes) / 2;
     !is_full(DiskSpace { free, ..space })

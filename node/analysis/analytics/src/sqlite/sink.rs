@@ -74,7 +74,7 @@ impl Sink for SqliteSink<'_> {
         let name = table.name;
         let delete = |condition: &str| self.0.prepare_cached(&format!("DELETE FROM \"{name}\" WHERE {condition}"));
         match old {
-            // New history sorts last, so one probe usually saves a DELETE per key.
+            // New rows sort after existing ones, so a single range check usually avoids one DELETE per key.
             Selection::Keys(keys) if !has_rows_between(self.0, name, keys)? => {}
             Selection::Keys(keys) => {
                 let mut statement = delete("_source = ?")?;

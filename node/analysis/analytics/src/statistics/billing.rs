@@ -74,8 +74,8 @@ impl ChannelBilling<'_> {
                     visit(part, prices);
                 }
             };
-            // Moves below feature level 3 left no per-client counters, so the first owner's are split by the site
-            // versions of that time.
+            // Queue moves made below feature level 3 have no per-client counters, and count under the first owner.
+            // Attribute those counters using the site version that was in effect at the time.
             let is_first = per_client.owner_index == Some(0);
             let earlier = started.rfind(|terms| terms.version < per_client.owners.since_version);
             if earlier.map_or(is_first, |terms| terms.client.queues.contains(queue)) {

@@ -1,5 +1,5 @@
-//! Describes a service level formula for reports to print beside the value, since companies use different denominators
-//! and managers assume their own.
+//! Describes a service level formula in words, for reports to print beside the value. Companies use different
+//! denominators, so a reader might otherwise assume the wrong formula.
 
 use strowger_model::statistics::counters::Formula;
 

@@ -13,8 +13,8 @@ pub const LOG_LAG_MAX_MS: u64 = 150_000;
 /// Delay after a state change until its rows are safely readable.
 pub const ROWS_SETTLE: Duration = Duration::from_millis(50);
 
-/// Attempts to read a queue's history without a concurrent counter update. On a constantly busy queue, the daily totals
-/// may then be off by one.
+/// Maximum attempts to read a queue's history without a concurrent counter update. If all fail, as on a constantly busy
+/// queue, the daily totals may be off by one.
 pub const HISTORY_READ_ATTEMPTS: usize = 5;
 
 /// Stored 15-minute intervals that one query may read; a wider range is refused. Covers one day of 3,000 agents.

@@ -37,7 +37,7 @@ impl PerClientCounters {
         self.owner_index == Some(self.owners.current_owner_index())
     }
 
-    /// The client's part of a subject's `total`. `read` returns the matching counters of a per-client subject.
+    /// The client's part of a subject's `total`. `read` loads the counters of a per-client subject for the same period.
     pub(crate) fn part_of<T: Counters>(
         &self,
         subject: &Subject,

@@ -1,4 +1,5 @@
-//! The part of a name's statistics that belongs to its other owners, and is hidden from a scoped reader.
+//! Visibility of statistics. A queue or agent name can change owners over time; a scoped reader must not see the
+//! statistics from other owners' periods.
 
 use std::ops::Range;
 
@@ -43,7 +44,7 @@ impl HiddenStatistics {
     }
 }
 
-/// A reader of statistics.
+/// Determines which statistics a reader may see.
 pub trait Visibility {
     /// The hidden part of a subject's statistics, if any.
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;

@@ -238,7 +238,8 @@ fn customer_number(projector: &Projector, cdr: &CdrRow) -> Option<E164> {
     if let Some(task) = &cdr.task {
         return Some(task.number);
     }
-    // An erased CDR keeps the prefix that its rate depends on, and a short number is another PBX's extension.
+    // An erased CDR retains only the number prefix needed for rating, and a short number is another PBX's extension.
+    // Neither identifies a customer.
     let number = cdr.external_number();
     if cdr.is_erased || number.len() < DIGITS_MIN || cdr.direction() == CdrDirection::Internal {
         return None;

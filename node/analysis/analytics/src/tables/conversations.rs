@@ -89,7 +89,7 @@ pub(super) fn project(projector: &Projector, rows: &dyn RowsRead, row: &Conversa
         local: projector.local(row.started_at),
         ended_at: row.closed().map(|(at, _)| at),
         customer: current_customer(rows, &row.tenant, row.customer.as_ref()),
-        // A visitor's address derives from the secret of their session.
+        // Omit a web chat visitor's address, because it is derived from their session secret.
         address: (row.medium() != Medium::Chat).then(|| row.party.address.clone()),
         attribution: row.attribution(),
     };

@@ -1,4 +1,5 @@
-//! Reporting table declarations, from which both DDLs, the scoped views and the reference page are generated.
+//! Reporting table declarations. The SQLite and PostgreSQL DDL, the scoped views and the reference page are all
+//! generated from them.
 
 use strowger_model::ports::Table;
 
@@ -73,7 +74,7 @@ pub enum Scope {
     Contact,
     /// The part of a contact that counts for a single queue: the same columns, plus `queue` and `agent`.
     QueuePart,
-    /// A call's segment, which follows the call unless it has a `queue`.
+    /// A call segment. It is scoped by its own `queue` if it has one, and otherwise like its call.
     Segment,
     /// A quality score: `_id`, `client`, `queue` and `agent`.
     Score,
@@ -89,7 +90,7 @@ pub enum Scope {
     Agent,
     /// A configured queue: `queue`.
     Queue,
-    /// Only unscoped viewers.
+    /// Visible only to viewers without a scope restriction.
     Unscoped,
 }
 

@@ -33,7 +33,8 @@ macro_rules! table {
     (@sensitivity $chosen:ident $($default:ident)?) => { super::Sensitivity::$chosen };
 }
 
-/// A table with the scope of a call or conversation, which is its function's first parameter.
+/// Like `table!`, but appends the scope columns of a call or conversation. The row function must take that contact as
+/// its first parameter.
 macro_rules! contact_table {
     (
         $(#[doc = $doc:literal])+

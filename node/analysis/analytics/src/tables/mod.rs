@@ -1,8 +1,8 @@
 //! The reporting tables, and the projection of replicated rows to them.
 //!
-//! Names, types and meanings are a public interface: add to them, but never change them. A projection reads only its
-//! source row, the rows that [`dependents`] covers and the settings in [`Projector::fingerprint`]. Otherwise an
-//! incrementally updated database would differ from a rebuilt one.
+//! Column names, types and meanings are a public interface: add new ones, but never change existing ones. A projection
+//! may read only its source row, the rows that [`dependents`] tracks, and the settings in [`Projector::fingerprint`].
+//! Otherwise an incrementally updated database would differ from a rebuilt one.
 
 #[macro_use]
 mod macros;

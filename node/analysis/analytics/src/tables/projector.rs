@@ -21,7 +21,7 @@ use super::{ALL, TableDecl, Value, agents, calls, conversations, crm, leads, rev
 /// Increment when a projection yields different values for the same columns.
 const REVISION: u32 = 1;
 
-/// The constant part of the fingerprint, which every batch computes.
+/// The schema's part of the projector fingerprint, cached because every batch computes the fingerprint.
 static SCHEMA: LazyLock<String> = LazyLock::new(|| {
     let tables: Vec<String> = ALL
         .iter()
@@ -33,7 +33,7 @@ static SCHEMA: LazyLock<String> = LazyLock::new(|| {
     tables.concat()
 });
 
-/// The replicated tables that yield rows or have dependents.
+/// The replicated tables that are projected to reporting rows, or that other projections depend on.
 pub const SOURCES: &[Table] = &[
     Table::Site,
     Table::Merged,
@@ -132,12 +132,13 @@ impl Projector {
     }
 }
 
-/// False for a key that never has rows or dependents.
+/// False if a row with this key can never produce reporting rows or affect other projections.
 pub fn is_projected(table: Table, key: &[u8]) -> bool {
     match table {
         Table::Interval => agents::parse_interval_key(key).is_some(),
         Table::Merged => merged_id_of(key).is_some(),
-        // The key ends with the inverted ID, which rules out calls and conversations.
+        // Calls and conversations are not projected from this table. The inverted ID at the end of the key identifies
+        // them without decoding the row.
         Table::Interaction => {
             key.last_chunk().is_some_and(|id| !u64::from_be_bytes(*id) & HistoricalContact::IMPORTED_BIT != 0)
         }
@@ -145,7 +146,8 @@ pub fn is_projected(table: Table, key: &[u8]) -> bool {
     }
 }
 
-/// The rows of other sources that change when this key is written or deleted.
+/// Selects the reporting rows, derived from other source rows, that must be projected again when this key is written or
+/// deleted.
 pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
     let (value, columns) = match table {
         // A merge does not rewrite closed conversations, or CDRs that are on no customer timeline.
@@ -158,12 +160,13 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
                 (&conversations::CONVERSATIONS, "merged_from"),
             ],
         ),
-        // A case may show its customer's number, and a visit their client. The ID follows the tenant in the key.
+        // A case row may include its customer's number, and a visit row the customer's client. The key is the tenant
+        // followed by the customer ID.
         Table::Customer => (
             key.splitn(2, |byte| *byte == 0).nth(1).map(|id| String::from_utf8_lossy(id).into_owned()),
             vec![(&crm::CASES, "customer_id"), (&crm::ON_SITE_VISITS, "customer_id")],
         ),
-        // Reviews are stored newest first.
+        // The key holds the inverted ID, so that reviews sort newest first.
         Table::Review => (
             key.first_chunk().map(|id| ReviewId(!u64::from_be_bytes(*id)).to_string()),
             vec![(&reviews::REVIEWS, "review_id")],

@@ -1,4 +1,4 @@
-//! One row per queue entry, rebuilt from the events that the queue statistics counted, so that the two agree.
+//! One row per queue entry. Rows are rebuilt from the same events as the queue statistics, so that the two agree.
 
 use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::cdr::CdrRow;
@@ -84,7 +84,8 @@ pub(super) fn project(projector: &Projector, contact: &Contact<'_>, cdr: &CdrRow
                 counters: StatsCounters::default(),
             });
         }
-        // An agent may still be wrapping up when the caller is back in the same queue.
+        // The caller may re-enter the same queue while an agent is still wrapping up, so attribute post-answer events
+        // to the entry that this agent answered.
         let follows_answer =
             matches!(counted.event, StatsEvent::TalkTime { .. } | StatsEvent::WrapUpTime(_) | StatsEvent::Transferred);
         let candidates = queue_entries.iter_mut().filter(|queue_entry| queue_entry.entry.queue == counted.queue);

@@ -1,4 +1,5 @@
-//! Quality reviews. The source is the score, which outlives its review and is what the statistics count.
+//! The quality reviews table. It is projected from the score rows, which outlive their reviews and are also what the
+//! statistics count.
 
 use strowger_model::ports::RowsRead;
 use strowger_model::quality::score::ScoreRow;

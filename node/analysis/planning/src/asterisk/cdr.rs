@@ -1,4 +1,5 @@
-//! `Master.csv`, or an export of the `cdr` table. A queue call has a row for each member that rang.
+//! Parses Asterisk CDRs: `Master.csv`, or an export of the `cdr` table. A queue call has one row for each member that
+//! was rung.
 
 use std::collections::BTreeMap;
 
@@ -16,9 +17,11 @@ const MASTER: &str = "accountcode,src,dst,dcontext,clid,channel,dstchannel,lasta
     duration,billsec,disposition,amaflags,uniqueid";
 const REQUIRED: [&str; 6] = ["channel", "lastapp", "lastdata", "duration", "billsec", "disposition"];
 const DISPOSITIONS: [&str; 6] = ["answered", "noanswer", "busy", "failed", "congestion", "cancel"];
-/// Rows of one channel that are further apart are separate calls, since channel names are reused.
+/// Rows with the same channel that are more than this many seconds apart are separate calls, since channel names are
+/// reused.
 const ROW_GAP_S: i64 = 600;
-/// Minimum sample size: fewer calls could all be answered immediately by chance.
+/// The minimum number of answered calls from which [`answers_first`] infers hidden waits. Fewer could all have been
+/// answered immediately by chance.
 const EVIDENCE_CALLS: usize = 20;
 
 pub(super) struct Layout {
@@ -160,14 +163,16 @@ fn retain_queue_calls(log: &mut CallLog) {
     }
 }
 
-/// Whether the dial plan answers before the queue: most abandoned calls were answered, or no phone ever rang.
+/// Whether the dial plan answers calls before queueing them. The evidence is either that most abandoned calls are
+/// marked ANSWERED, or that no answered call shows any ring time.
 fn answers_first(calls: &[LoggedCall], pre_answered: usize) -> bool {
     let mut answered = calls.iter().filter(|call| call.result == CallResult::Answered);
     let count = answered.clone().count();
     2 * pre_answered > calls.len() - count || (count >= EVIDENCE_CALLS && answered.all(|call| call.wait_s <= Some(1)))
 }
 
-/// The wait lasts from the earliest row until the answer, or else until the last row ends.
+/// Merges a CDR row into its call. The wait lasts from the earliest row until the answer or, if unanswered, until the
+/// last row ends.
 fn add_row(call: &mut LoggedCall, at: Timestamp, row: &Cdr) {
     let mut waited_until = call.at.as_second() + call.wait_s.unwrap_or(0);
     let end = at.as_second() + row.duration_s;

@@ -18,7 +18,8 @@ struct Entry<'t> {
     data: Vec<&'t str>,
 }
 
-/// Other tables may also begin with a number, so an edited log must contain one of Asterisk's own events.
+/// True if the table is a `queue_log`. Other tables may also begin with a number, so a file that is no longer in the
+/// original pipe-separated form must contain a known Asterisk event.
 pub(super) fn detect(table: &RawTable) -> bool {
     table.head().enumerate().any(|(index, row)| {
         parse(&row.cells.join("|")).is_some_and(|entry| {
@@ -74,7 +75,8 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
         } else {
             duplicates += usize::from(entry.event == "ENTERQUEUE");
         }
-        // A member may pause twice in a second, and repeating that second changes nothing.
+        // Member events are not deduplicated: a member may really pause twice in one second, and replaying a duplicated
+        // second gives the same final state.
         reader.track_member(&entry, *first.get_or_insert(entry.at));
         check_size(reader.log.calls.len().max(reader.log.presence.len() + reader.members.len()))?;
     }
@@ -159,7 +161,8 @@ impl LogReader {
         }
         let is_login = matches!(entry.event, "ADDMEMBER" | "AGENTLOGIN" | "AGENTCALLBACKLOGIN");
         let is_unpause = matches!(entry.event, "UNPAUSE" | "UNPAUSEALL");
-        // A static member never logs in.
+        // A static member never logs in, so a member first seen in any other event is assumed available since the start
+        // of the log.
         let member = self.members.entry(entry.member.to_owned()).or_insert_with(|| Member {
             available_since: (!is_login && !is_unpause).then_some(log_start),
             ..Member::default()
@@ -176,7 +179,8 @@ impl LogReader {
                 member.is_logged_out = member.queues.is_empty();
             }
             "PAUSE" | "PAUSEALL" => member.is_paused = true,
-            // A restart clears pauses without an event.
+            // An Asterisk restart clears pauses without logging an event, so answering a call implies that the member
+            // is available.
             "CONNECT" => (member.is_paused, member.is_logged_out) = (false, false),
             _ => {}
         }

@@ -1,4 +1,5 @@
-//! Rolling-origin backtests against the four-week mean: the last four values of the same weekday and time.
+//! Rolling-origin backtests that compare the model with a baseline, the four-week mean: the average of the last four
+//! values for the same weekday and time.
 
 use jiff::civil::Date;
 use strowger_api::Backtest;
@@ -103,7 +104,8 @@ impl Validation {
         Self::from_folds(&folds, end, model.has_changed_recently())
     }
 
-    /// Uses only what was known before `end`. After a recent change, the baseline mixes old and new weeks.
+    /// Compares model and baseline using only the days before `end`. After a recent change the baseline is never
+    /// preferred, because it averages weeks from before and after the change.
     fn from_folds(folds: &[Fold], end: Date, has_changed: bool) -> Self {
         let latest = folds.iter().rev().take(VALIDATION_WEEKS as usize);
         let errors: Vec<Errors> =
@@ -166,7 +168,7 @@ pub fn run(series: &Series, holidays: &Holidays, before: Date, days: Option<u16>
     Ok(rows)
 }
 
-/// The baseline of each weekday from Monday on, from the days before `origin`.
+/// The baseline forecast for each weekday, Monday first, computed from the days before `origin`.
 pub fn four_week_means(series: &Series, origin: Date) -> [Vec<f64>; 7] {
     std::array::from_fn(|index| four_week_mean(series, add_days(origin, ((index + 7 - weekday(origin)) % 7) as i64)))
 }

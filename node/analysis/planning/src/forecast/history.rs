@@ -12,12 +12,13 @@ use crate::series::Series;
 pub const CLOSED_RATIO: f64 = 0.25;
 /// Minimum daily calls for a weekday to be modelled. Below this, noise hides all effects and the mean is used.
 const REGULAR_CALLS: f64 = 20.0;
-/// Exports often omit zeros, so missing intervals are a gap only where this many calls are typical.
+/// Exports often omit intervals with zero calls, so a run of missing intervals counts as a data gap only if it would
+/// typically have this many calls.
 pub const GAP_CALLS: f64 = 10.0;
 /// Older days contribute only to the yearly season.
 pub const YEAR_DAYS: f64 = 364.0;
-/// Low volume on most of this many open days is a level shift. Volume below `STRAY_RATIO` counts as stray calls
-/// instead.
+/// Low volume that persists for most of this many open days is a level shift rather than a closure. A day below
+/// `STRAY_RATIO` of typical volume has only stray calls, and does not count as open.
 const SUSTAINED_DAYS: usize = 11;
 const STRAY_RATIO: f64 = 0.04;
 /// The recent weeks that define what is typical.
@@ -26,9 +27,9 @@ const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Frid
 
 pub struct Day {
     pub date: Date,
-    /// Days before the last one.
+    /// The number of days before the last day of the history.
     pub age: f64,
-    /// With gaps filled; all zero if most of the day is missing.
+    /// Calls per interval, with gaps filled; all zero if most of the day is missing.
     pub calls: Vec<f64>,
     pub total: f64,
     pub is_holiday: bool,
@@ -36,14 +37,15 @@ pub struct Day {
     pub is_low: bool,
 }
 
-/// A weekday in recent weeks.
+/// The typical call volume of one weekday in recent weeks.
 pub struct TypicalDay {
     /// The median of each interval.
     calls: Vec<f64>,
     /// The median daily total, or the mean if the weekday is not regular.
     pub total: f64,
     pub is_regular: bool,
-    /// When this weekday opened or closed, if that was recent.
+    /// The date from which this weekday's volume has clearly changed, as when it opened or closed; `None` without a
+    /// recent change.
     since: Option<Date>,
 }
 
@@ -229,7 +231,7 @@ impl TypicalDay {
     }
 }
 
-/// The number of weeks for which a weekday's fraction of the week has clearly differed. `days` is newest first.
+/// The number of weeks since a weekday's share of the weekly volume clearly changed, if it did. `days` is newest first.
 fn weeks_since_change(days: &[(&RawDay, f64)]) -> Option<usize> {
     (2..days.len().saturating_sub(2)).find(|weeks| {
         let (new, old) = (&days[..*weeks], &days[*weeks..days.len().min(weeks + 4)]);

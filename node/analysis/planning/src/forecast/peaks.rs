@@ -9,7 +9,7 @@ use super::{median, weekday};
 
 /// The number of day-of-month numbering schemes; see [`Peaks::position`].
 const SCHEMES: usize = 8;
-/// The leading schemes, which allow peaks of up to a week.
+/// The first schemes number days consecutively, so their rules may span up to a week.
 const CONSECUTIVE_SCHEMES: usize = 4;
 const RULES_MAX: usize = 8;
 /// The minimum effect, in daily standard deviations and in standard errors. It is high because hundreds of rules are
@@ -17,7 +17,8 @@ const RULES_MAX: usize = 8;
 const DEVIATIONS_MIN: f64 = 2.0;
 const STANDARD_ERRORS_MIN: f64 = 6.0;
 
-/// A day's number in each scheme. It is a range if the day substitutes for closed days.
+/// A day's number in each scheme. It is a range if the day also stands in for adjacent closed days, whose calls move to
+/// it.
 type Position = [RangeInclusive<i8>; SCHEMES];
 
 struct Rule {
@@ -98,7 +99,8 @@ fn candidates() -> impl Iterator<Item = Rule> {
     })
 }
 
-/// The reduction of the absolute error and the effect, if these (month, residual) pairs agree on one.
+/// Scores a rule from the (month, residual) pairs of the days that it matches. Returns the reduction in absolute error
+/// and the effect size, or `None` if the effect is small or inconsistent.
 fn score(days: &[(i8, f64)], noise: f64) -> Option<(f64, f64)> {
     let effect = median(days.iter().map(|day| day.1))?;
     let deviations = effect.abs() / noise;

@@ -1,7 +1,8 @@
-//! The yearly season and annual events.
+//! Yearly seasonality and annual events.
 //!
-//! The season is the running sum of each date's mean change over the years, so the years need not share a level. Its
-//! smoothness and strength are chosen by cross-validation, predicting each year from the others.
+//! The seasonal curve is the cumulative sum of each date's day-to-day change, averaged over the years, so the years may
+//! have different overall volumes. Its smoothness and strength are chosen by cross-validation, predicting each year
+//! from the others.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,8 @@ const RECENT_DAYS: usize = 42;
 /// The candidate kernel widths in days, and strengths.
 const WIDTHS: [f64; 5] = [0.6, 1.5, 3.0, 6.0, 12.0];
 const STRENGTHS: [f64; 3] = [0.5, 0.75, 1.0];
-/// Candidates predict changes over this many open days, and must cut the error to this fraction.
+/// Candidate curves are scored on the change in volume over `LAG` open days. One is accepted only if it reduces the
+/// error below `ERROR_RATIO_MAX` of the error without seasonality.
 const LAG: usize = 20;
 const ERROR_RATIO_MAX: f64 = 0.97;
 /// Standard deviations by which an annual event differs from a normal day.
@@ -28,7 +30,8 @@ const EVENT_DEVIATIONS: f64 = 2.5;
 pub struct Season(Vec<f64>);
 
 impl Season {
-    /// Fits log(calls) without weekly and monthly effects, oldest first. `None` if the years do not agree.
+    /// Fits the season to log(calls), given oldest first with weekly and monthly effects removed. `None` if the history
+    /// is too short or the years show no consistent pattern.
     pub fn fit(values: &[(Date, f64)]) -> Option<Self> {
         let first = values.first()?.0;
         let values: Vec<(usize, f64)> =
@@ -77,8 +80,9 @@ impl Season {
     }
 }
 
-/// The factor of a day that stood out in each past year, by date or as the nth or last weekday of its month. `ratios` has
-/// each past day's calls relative to a normal day.
+/// The volume factor for a date whose anniversary was unusually busy or quiet in every past year. An anniversary is the
+/// same date, or the same nth or last weekday of the month. `ratios` has each past day's calls relative to a normal
+/// day.
 pub fn annual_event(ratios: &BTreeMap<Date, f64>, noise: f64, date: Date) -> Option<f64> {
     let weekday = date.weekday();
     let anniversaries: [&dyn Fn(Date) -> Option<Date>; 3] = [

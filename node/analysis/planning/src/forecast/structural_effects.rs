@@ -126,7 +126,8 @@ fn shifts(values: &[(Date, f64)], noise: f64) -> Values {
     [shifts(&values[..at], noise), vec![(values[at].0, size)], shifts(&values[at..], noise)].concat()
 }
 
-/// The end of a short surge or lull. Two days back at the earlier level are enough to show it.
+/// Detects the end of a short surge or lull, as a shift that reverses the last one. Two days back at the earlier level
+/// are enough.
 fn reversal(values: &[(Date, f64)], (since, size): (Date, f64)) -> Option<(Date, f64)> {
     let after = &values[values.partition_point(|day| day.0 < since)..];
     let shifted = level(after);

@@ -1,4 +1,5 @@
-//! Daily totals: log(calls) = [`Structure`] + level + weekday + day of the month + rebound after a closure.
+//! The model of daily totals: log(calls) = [`Structure`] + level + weekday + day of the month + rebound after a
+//! closure.
 //!
 //! The terms are backfitted with Huber weights, so that an outage or a surge has little influence.
 
@@ -12,10 +13,11 @@ use crate::local_time::days_between;
 const ROUNDS: usize = 4;
 /// Residuals beyond this many standard deviations lose weight.
 const HUBER: f64 = 1.5;
-/// Half-lives in days: of the level within the history, and of the weekday effects.
+/// Half-lives in days for smoothing the historical level, and for weighting the weekday effects.
 const SMOOTHING_DAYS: f64 = 14.0;
 const WEEKDAY_DAYS: f64 = 120.0;
-/// Half-lives of the long-run level, of the latest deviation from it, and of that deviation in the forecast.
+/// Half-lives in days: for estimating the long-run level, for estimating the latest deviation from it, and for damping
+/// that deviation in the forecast.
 const LONG_DAYS: f64 = 42.0;
 const SHORT_DAYS: f64 = 4.0;
 const DAMPING_DAYS: f64 = 7.0;
@@ -39,12 +41,13 @@ struct Point {
     date: Date,
     age: f64,
     phase: f64,
-    /// The level is not smoothed across segments.
+    /// The number of level shifts before this day. The level is never smoothed across a shift.
     segment: usize,
     follows_closure: bool,
     log_calls: f64,
     terms: [f64; 4],
-    /// Relative to the busiest weekday; quiet days are noisier.
+    /// The weekday's typical volume relative to the busiest weekday. It serves as a weight, since quiet days are
+    /// noisier.
     size: f64,
     huber: f64,
 }
@@ -59,7 +62,7 @@ pub struct Volume {
     pub structure: Structure,
     points: Vec<Point>,
     last: Date,
-    /// The totals of weekdays without points.
+    /// The typical daily totals, used for weekdays that have no points.
     fallback: [f64; 7],
     level: f64,
     deviation: f64,

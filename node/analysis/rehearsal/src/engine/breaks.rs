@@ -1,5 +1,5 @@
-//! Shrinkage as unplanned breaks. A break waits for the end of a call and then takes its full length, so a busy agent
-//! loses the same fraction of time as an idle one.
+//! Models shrinkage as unplanned breaks. A break that falls due during a call starts when the call ends and still takes
+//! its full length, so a busy agent loses the same fraction of time as an idle one.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const POLL_MS: u64 = 2_000;
 pub(super) enum BreakStep {
     /// The break of this cycle is due.
     Due(u64),
-    /// The call or the break may be over.
+    /// Checks whether the agent's call or break has ended.
     Check,
 }
 

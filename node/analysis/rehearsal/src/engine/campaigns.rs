@@ -1,5 +1,5 @@
-//! Simulates campaigns: the proposals of the queue and agent actors, and the callees. The real state machine does the
-//! pacing and enforces its limits.
+//! Simulates outbound campaigns: the callees, and the commands that the queue and agent actors would propose. The real
+//! state machine does the pacing and enforces its limits.
 
 use std::collections::VecDeque;
 
@@ -17,7 +17,7 @@ use crate::time::MINUTE;
 use crate::traffic::exponential;
 use crate::workload::agent_campaign;
 
-/// A callee answers within this range; otherwise the carrier times out at its end.
+/// The range of ring times before a callee answers. An unanswered call times out at the upper bound.
 const RING_MS: (u64, u64) = (5_000, 25_000);
 /// A callee who is not connected to an agent hangs up after this long.
 const CALLEE_PATIENCE_MS: u64 = 10_000;
@@ -95,7 +95,7 @@ impl<'r> Engine<'r> {
         }
     }
 
-    /// Tops up the call list, so that leads that are never dialled cost nothing.
+    /// Adds leads to the call list in batches as it runs low, so that leads that are never dialled are never created.
     fn add_leads(&mut self, dialer: &mut Dialer<'r>) {
         let due = self.state.campaigns.get(&dialer.key).map_or(0, |row| row.counts.due);
         if dialer.leads_left == 0 || due >= 100 {

@@ -11,7 +11,8 @@ use super::{Engine, Event};
 use crate::time::MINUTE;
 use crate::traffic::{Caller, exponential};
 
-/// A chat arrives near a random call, within a window of this length.
+/// Each chat arrives in the same window of this length as a randomly chosen call, so that chat traffic follows call
+/// traffic.
 const SPREAD_MS: u64 = 15 * MINUTE;
 
 pub struct Visitor {

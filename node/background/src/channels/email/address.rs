@@ -48,7 +48,7 @@ pub(super) fn find<'a>(mut candidates: impl Iterator<Item = &'a String>, address
     candidates.find(|candidate| is_same_address(&to_punycode(candidate), &address)).cloned()
 }
 
-/// Encodes the domain. Only a non-ASCII local part then needs SMTPUTF8.
+/// Converts the domain to Punycode, so that SMTPUTF8 is needed only if the local part is not ASCII.
 pub(super) fn to_punycode(address: &str) -> String {
     let parts = address.rsplit_once('@').filter(|(_, domain)| !domain.is_ascii());
     let encoded = parts.and_then(|(local, domain)| Some(format!("{local}@{}", url::Host::parse(domain).ok()?)));

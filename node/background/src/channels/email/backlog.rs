@@ -12,7 +12,8 @@ use super::truncation::ShortDownload;
 use crate::channels::limits;
 
 const DOWNLOAD_BACKOFF: Backoff = Backoff::from_secs(1, 60);
-/// Measured from the latest gap. Most omissions from a listing last only seconds.
+/// Backoff for re-listing gaps in the UID sequence, restarted by each new gap. A message that a listing omits usually
+/// appears within seconds.
 const RECONCILE_BACKOFF: Backoff = Backoff::from_secs(2, 300);
 
 /// A message that the server has listed.
@@ -25,13 +26,14 @@ pub(super) struct Pending {
     retry_at: Option<Instant>,
 }
 
-/// Only the cursor is replicated. Another node rebuilds the rest from its first listing.
+/// The download state of a folder. Only the cursor is replicated; after a failover, the new node rebuilds the rest from
+/// its first listing.
 pub(super) struct Backlog {
     pub cursor: Cursor,
     pub pending: BTreeMap<u32, Pending>,
     reconcile_at: Instant,
     reconciliations: u32,
-    /// A UID and a time at which all gaps up to that UID already existed.
+    /// A checkpoint for expiring gaps: all gaps up to this UID already existed at this time.
     horizon: (u32, Instant),
     /// The highest UID covered by the last listing, if it was truncated.
     listed_to: u32,
@@ -108,7 +110,8 @@ impl Backlog {
         let is_new = uid > self.cursor.last;
         self.cursor.defer(uid);
         let pending = self.pending.entry(uid).or_default();
-        // A hanging download may use at most a fifth of the connector's time.
+        // Wait at least four times as long as the attempt took, so that a hanging download uses at most a fifth of the
+        // connector's time.
         let delay = DOWNLOAD_BACKOFF.delay(pending.failures).max(elapsed * 4);
         pending.retry_at = Some(Instant::now() + delay);
         pending.failures = pending.failures.saturating_add(1);
@@ -124,7 +127,8 @@ impl Backlog {
         while self.cursor.gaps.len() > limits::CURSOR_GAPS {
             if !self.drop_empty_gap(u32::MAX) {
                 let oldest = *self.pending.keys().next()?;
-                // Nothing was listed below it, so trim the gap: dropping the message must not split it.
+                // The server listed nothing below this UID, so start the gap at it. Otherwise, dropping the message
+                // would split the gap in two.
                 let gap = self.cursor.gaps.first_mut()?;
                 *gap = oldest..=*gap.end();
                 return Some(oldest);
@@ -139,7 +143,7 @@ impl Backlog {
         if let Some(uid) = completed {
             cursor.complete(uid);
         }
-        // Nodes of earlier levels cannot parse gaps, so their cursor stops before the first pending message.
+        // Nodes below feature level 3 cannot parse gaps, so write a cursor that stops before the first pending message.
         if level < 3 {
             let first = self.pending.keys().find(|uid| Some(**uid) != completed);
             cursor.last = first.map_or(cursor.last, |uid| cursor.last.min(uid.saturating_sub(1)));

@@ -62,12 +62,13 @@ impl DsnReport {
         Some(Self { ids, returned_text, bounces })
     }
 
-    /// Commits the failure. False if the report concerns no message of this account.
+    /// Records the delivery failure. Returns false if the report does not concern a message from this account.
     pub async fn record(self, session: &Session) -> Result<bool, ApiError> {
         session.wait_settled().await;
         let (context, account) = (&session.context, &session.id);
         let Some((message, recipients)) = self.find_message(session) else {
-            // The conversation was deleted, and the report would bring its text back.
+            // If the conversation was deleted, treat the report as handled: storing it would bring the deleted text
+            // back.
             let mut texts = self.ids.iter().chain([&self.returned_text]);
             let id = texts.find_map(|text| thread::find_token(&context.vault, text));
             return Ok(id.is_some_and(|id| read::conversation(&*context.cluster.rows(), id).is_none()));
@@ -114,7 +115,8 @@ impl DsnReport {
         let row = read::conversation(&*rows, conversation).filter(|row| row.account == session.id)?;
         let message = match id {
             Some(id) => read::message(&*rows, id)?,
-            // The token names only the conversation: take the latest message whose text was returned.
+            // The reference token identifies only the conversation, so pick the latest sent message whose text matches
+            // the returned text.
             None => (1..=row.messages)
                 .filter_map(|seq| read::message(&*rows, MessageId { conversation, seq }))
                 .filter(|message| {

@@ -26,7 +26,7 @@ use crate::channels::connector::{Session, error_text};
 use crate::channels::limits;
 
 const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 60);
-/// In order of urgency.
+/// The kinds of pass, most urgent first.
 const KINDS: [Kind; 3] = [Kind::Overflow, Kind::Backlog, Kind::History];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,7 +82,8 @@ impl CatchUp {
         }
     }
 
-    /// Applies `start_date`, `import_history` and the retention period, after any commit by another connector.
+    /// Applies `start_date`, `import_history` and the retention period. It first reloads the state if another node's
+    /// connector has committed a newer revision.
     pub async fn apply_settings(&mut self, cursor: &Cursor) -> Result<(), String> {
         let latest = Self::load(&self.session);
         if latest.state.revision > self.state.revision {
@@ -90,7 +91,8 @@ impl CatchUp {
         }
         let (state, full_pass) = (&mut self.state, MailPass::up_to(cursor.baseline));
         if state.folder != cursor.folder {
-            // The account was connected at level 2, so its cursor covers the backlog.
+            // The account was connected at feature level 2, where the cursor itself covers the backlog, so mark the
+            // backlog pass as done.
             state.folder.clone_from(&cursor.folder);
             state.connected_at = self.session.context.now();
             state.backlog = MailPass { position: full_pass.end, ..full_pass };
@@ -119,7 +121,7 @@ impl CatchUp {
         at.plus(limits::FRESH_MAIL_MS) >= self.state.connected_at
     }
 
-    /// Adds a message to the overflow, before the cursor passes it.
+    /// Adds a message to the overflow pass. Call this before the cursor advances past the message.
     pub async fn defer(&mut self, uid: u32) -> Result<(), String> {
         let (pass, before) = (&mut self.state.overflow, uid.saturating_sub(1));
         if pass.is_done() {
@@ -146,7 +148,7 @@ impl CatchUp {
             // Limits a hanging download to a fifth of the connector's time.
             let overrun = started.elapsed().saturating_sub(limits::PASS_SLICE);
             work.retry_at = Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(overrun * 4));
-            // The message may have been expunged.
+            // Search again on the retry, since the message may have been expunged.
             work.uids.clear();
         }
         self.work.insert(kind, work);
@@ -193,7 +195,7 @@ impl CatchUp {
         match kind {
             Kind::Overflow => import::open_conversations(&self.session) >= OPEN_CONVERSATIONS,
             Kind::Backlog => import::open_conversations(&self.session) >= BACKLOG_CONVERSATIONS,
-            // History is linked to customers only as it is stored.
+            // Wait for the e-mail index, since history is linked to customers only at the moment it is stored.
             Kind::History => {
                 read::is_indexing_emails(&*context.cluster.rows(), tenant)
                     || context.state.read().history_import_pause(tenant, id).is_some()
@@ -272,7 +274,7 @@ impl CatchUp {
         }
     }
 
-    /// Counts a failure against the message, unless the server is throttling.
+    /// Downloads a message. A failure counts against the message's attempts, unless the server is throttling.
     async fn download(
         &mut self,
         imap: &mut Imap,
@@ -335,7 +337,8 @@ impl CatchUp {
     }
 }
 
-/// The cursor does not advance, but including it makes the commit subject to the post-restore hold.
+/// The position committed with a caught-up message. The cursor does not advance, but including it makes the commit
+/// subject to the post-restore hold.
 fn position(cursor: &Cursor, uid: u32) -> Position {
     Position { uid, cursor: cursor.encode(), id: cursor.message_id(uid) }
 }

@@ -133,8 +133,8 @@ fn header(session: &Session, row: &ConversationRow, message: &Message, addressed
     header
 }
 
-/// The `References` chain up to the parent; without a parent, up to the latest e-mail in the customer's thread, or else
-/// our first one.
+/// Builds the `References` chain. It ends at the reply's parent or, if there is none, at the latest e-mail in the
+/// customer's thread, falling back to our first message.
 fn references(session: &Session, reply: &Message) -> Option<String> {
     let (rows, id, envelope) = (session.context.cluster.rows(), reply.id, &reply.content.envelope);
     let last = envelope.parent.map_or(id.seq.saturating_sub(1), |parent| parent.seq);

@@ -41,7 +41,7 @@ impl MailDates {
         self.received.or(self.sent).unwrap_or(self.arrived)
     }
 
-    /// The earliest date, since any sign of age suppresses the auto-reply.
+    /// The earliest of the dates. An auto-reply is suppressed if any of them shows that the mail is old.
     pub fn earliest(self) -> TimeMs {
         self.delivered().min(self.sent.unwrap_or(self.arrived))
     }

@@ -33,7 +33,8 @@ pub(super) fn base64_prefix(encoded: &[u8]) -> (Vec<u8>, &[u8]) {
     base64_decode(valid).map_or((Vec::new(), encoded), |bytes| (bytes, rest))
 }
 
-/// Repairs what the header parser would misread: a file name folded after its `=`, and split characters.
+/// Repairs two things that the header parser would misread: a file name that is folded after its `=`, and characters
+/// that are split across encoded words.
 pub(super) fn repair_header(header: &str) -> String {
     let (mut unfolded, mut is_mime, mut awaits_value) = (String::new(), false, false);
     for mut line in header.split_inclusive('\n') {
@@ -50,7 +51,8 @@ pub(super) fn repair_header(header: &str) -> String {
     join_encoded_words(&unfolded)
 }
 
-/// Joins adjacent encoded words of one charset, if that restores a character.
+/// Joins adjacent encoded words with the same charset, if that repairs a multi-byte character that was split between
+/// them.
 fn join_encoded_words(mut rest: &str) -> String {
     let mut output = String::new();
     while let Some(start) = rest.find("=?") {
@@ -93,7 +95,8 @@ fn encoded_word(text: &str) -> Option<(&str, Vec<u8>, &str)> {
     Some((charset, bytes, rest.strip_prefix('=')?))
 }
 
-/// Keeps invalid escapes and 8-bit characters, which libraries reject or drop (RFC 2045 §6.7).
+/// Decodes quoted-printable, keeping invalid escapes and 8-bit characters, which libraries reject or drop (RFC 2045
+/// §6.7).
 pub(super) fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
     let mut decoded = Vec::with_capacity(encoded.len());
     for line in lines(encoded) {
@@ -112,7 +115,8 @@ pub(super) fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
     decoded
 }
 
-/// Detects the encoding if the charset is missing or unknown. `us-ascii` is often claimed for other text.
+/// Decodes text, detecting the encoding if the charset is missing or unknown. `us-ascii` is treated as missing, since
+/// it is often declared for non-ASCII text.
 pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
     let charset = charset.unwrap_or_default().to_ascii_lowercase();
     let declared = charset_decoder(charset.as_bytes()).filter(|_| charset != "us-ascii");

@@ -79,7 +79,7 @@ impl Connector for Receiver {
 /// Loads the account's cursor, or commits a new one if the UIDs were invalidated or a restore has rewound it.
 async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
     let (context, spec) = (&session.context, &session.spec.email);
-    // Two mailboxes may have the same UIDVALIDITY.
+    // Include the mailbox's identity, since two mailboxes may have the same UIDVALIDITY.
     let mailbox = [spec.imap.as_deref().unwrap_or_default(), spec.user(), spec.folder()].join("\n");
     let folder = format!("{:.16}/{}", blake3::hash(mailbox.as_bytes()).to_string(), imap.uid_validity);
     let previous = conversation::cursor(context, &session.id).and_then(|text| Cursor::parse(&text));
@@ -178,7 +178,7 @@ impl Folder {
                 return Err("too many open conversations; close some to continue".to_owned());
             }
             Outcome::Full => {
-                // The level may have been raised since the listing.
+                // The feature level may have been raised since the listing, so initialise the catch-up state first.
                 self.catch_up.apply_settings(cursor).await?;
                 self.catch_up.defer(uid).await?;
             }

@@ -44,7 +44,7 @@ struct Output {
     open: Vec<(&'static str, Option<String>)>,
 }
 
-/// `image_name` resolves an image URL to an attachment name.
+/// Sanitises an HTML body and derives its plain text. `image_name` resolves an image URL to an attachment name.
 pub(super) fn sanitise(source: &str, mut image_name: impl FnMut(&str) -> Option<String>) -> Body {
     let mut emitter = DefaultEmitter::<()>::default();
     emitter.naively_switch_states(true);

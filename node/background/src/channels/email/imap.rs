@@ -90,7 +90,8 @@ impl Listing {
     }
 }
 
-/// The result of a command that the server may refuse. After the outer error, the connection is unusable.
+/// The result of a command that the server may refuse. The inner error is the refusal; the outer error means that the
+/// connection is unusable.
 pub(super) type Refusable<T> = Result<Result<T, String>, String>;
 
 /// Message metadata, fetched before the download.
@@ -109,7 +110,8 @@ struct Xoauth2(String);
 impl Authenticator for Xoauth2 {
     type Response = String;
 
-    /// A second challenge reports an error, and takes an empty response.
+    /// Answers the first challenge with the token. A second challenge reports an error, and must be answered with an
+    /// empty response.
     fn process(&mut self, _challenge: &[u8]) -> String {
         std::mem::take(&mut self.0)
     }
@@ -153,8 +155,8 @@ impl Imap {
         })
     }
 
-    /// Lists the messages to download from UID `first` onwards. Exchange omits messages from `FETCH`, so `SEARCH` is
-    /// issued too.
+    /// Lists the messages to download from UID `first` onwards. Microsoft Exchange may omit messages from `FETCH`, so
+    /// `SEARCH` is issued too.
     pub async fn list(&mut self, first: u32, cursor: &Cursor) -> Result<Listing, String> {
         self.has_new_mail = false;
         let (mut listing, timeout) = (Listing::default(), limits::RESPONSE_TIMEOUT);
@@ -173,7 +175,8 @@ impl Imap {
         let unseen = if is_history { " UNSEEN" } else { "" };
         let searched = self.execute(&format!("UID SEARCH UID {first}:*{unseen}"), timeout, &mut collect).await?;
         let fetched = self.execute(&format!("UID FETCH {first}:* {METADATA}"), timeout, &mut collect).await?;
-        // One corrupt message fails a `FETCH` that lists the others.
+        // One corrupt message can fail a `FETCH` that still lists the others, so its error counts only if `SEARCH`
+        // failed too.
         if searched.is_err() {
             fetched?;
         }
@@ -226,7 +229,8 @@ impl Imap {
         self.fetch(uid, &items, extract).await
     }
 
-    /// An `OK` without data is a refusal: it does not prove that the message was expunged.
+    /// Fetches data items of one message. An `OK` without data is treated as a refusal, since it does not prove that
+    /// the message was expunged.
     async fn fetch<T>(&mut self, uid: u32, items: &str, extract: impl Fn(Fetched) -> Option<T>) -> Refusable<T> {
         let mut found = None;
         let collect = |reply: Reply| {

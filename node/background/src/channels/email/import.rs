@@ -36,7 +36,8 @@ pub(super) struct Download {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     New,
-    /// Behind the cursor; possibly deferred because the account was at its conversation limit.
+    /// From the overflow pass: mail behind the cursor that may have been deferred because the account was at its
+    /// conversation limit.
     Overflow,
     /// Arrived at this time, before the mailbox was connected. Gets no auto-reply.
     Backlog(TimeMs),
@@ -47,10 +48,10 @@ pub(super) enum Purpose {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Stored,
-    /// Stored in part, so it stays unread.
+    /// Only partly stored, so it stays unread in the mailbox.
     Incomplete,
     Duplicate,
-    /// Quarantined, unless it is history.
+    /// Could not be imported. It is quarantined, except during a history import.
     Unreadable,
     Skipped,
     TooOld,
@@ -59,7 +60,8 @@ pub(super) enum Outcome {
 }
 
 impl Download {
-    /// `check` compares the content with its listed size and returns the truncation notice.
+    /// Downloads a message. `check` compares the content with its listed size, and returns a notice if it appears
+    /// truncated.
     pub async fn fetch(
         imap: &mut Imap,
         uid: u32,
@@ -103,7 +105,8 @@ pub(super) async fn import(
             let is_report = email.report.is_some();
             classify(session, &mut email, verdict, position, purpose);
             match Box::pin(commit(session, email, &download, purpose, replay_status)).await {
-                // The overflow pass skips bounces, so that none is recorded twice.
+                // Quarantine a bounce instead of deferring it, since the overflow pass skips bounces to avoid recording
+                // one twice.
                 Ok(Outcome::Full) if is_report => "too many open conversations".to_owned(),
                 Err(error) if error.0.code == code::MESSAGE_LIMIT => error_text(error),
                 other => return other.map_err(error_text),
@@ -138,7 +141,7 @@ fn classify(session: &Session, email: &mut Email, verdict: Verdict, position: &P
     if let Purpose::Backlog(at) = purpose {
         message.content.notices.extend(arrival_notice(session, at));
     }
-    // A flagged reply to our own mail is a false positive.
+    // If a reply to our own mail is flagged as spam, treat that as a false positive.
     let is_spam = verdict.spam.unwrap_or(verdict.is_flagged && message.conversation.is_none());
     if is_spam && session.context.has_level(3) {
         message.routing = InboundRouting::Spam;
@@ -174,7 +177,8 @@ async fn commit(
     let (context, mut message) = (&session.context, email.message);
     let is_history = matches!(purpose, Purpose::History(_));
     if let Some(report) = email.report {
-        // A bounce quotes the customer's mail under the postmaster's address, where erasure would miss it.
+        // Do not store old bounces: they quote the customer's mail under the postmaster's address, where an erasure
+        // would miss it.
         if is_history || purpose == Purpose::Overflow {
             return Ok(Outcome::Skipped);
         }
@@ -243,7 +247,8 @@ async fn upload(
         for notice in std::mem::take(&mut content.notices) {
             content.text += &format!("\n\n[{notice}]");
         }
-        // Without the overflow pass, a refused message is retried immediately and would accumulate uploads.
+        // Check the limits before uploading. Below feature level 3 there is no overflow pass, so a refused message is
+        // retried immediately and its uploads would accumulate.
         inbound::check(context, message, &files)?;
     } else if download.raw.len() > ATTACHMENT_BYTES {
         content.notices.push("The original is too large to keep. It remains in the mailbox.".to_owned());
@@ -290,7 +295,7 @@ fn is_recent_sender(session: &Session, message: &InboundMessage) -> bool {
     previous.is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS)
 }
 
-/// Acknowledges a new conversation in a second commit, below feature level 3.
+/// Sends the auto-reply for a new conversation in a separate commit. Used only below feature level 3.
 async fn auto_reply(session: &Session, received: MessageId) {
     let is_open = session.context.state.read().conversations.contains_key(&received.conversation);
     let Some(text) = session.spec.email.auto_reply.as_ref().filter(|_| received.seq == 1 && is_open) else {

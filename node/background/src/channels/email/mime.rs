@@ -35,7 +35,7 @@ pub(super) struct Body {
     pub html: Option<String>,
 }
 
-/// The displayed parts. They are rendered after the walk, because HTML precedes the images that it names.
+/// The displayed parts. They are rendered after the walk, because an HTML part precedes the images that it references.
 enum Node {
     Empty,
     Text(String),
@@ -61,7 +61,7 @@ struct Walk {
     images: BTreeMap<String, String>,
     notices: Vec<String>,
     parts: usize,
-    /// The body in `winmail.dat`, for a message without another.
+    /// The body from `winmail.dat`, used if the message has no other body.
     fallback: Option<Node>,
     /// The message is a bounce, whose returned message stays an attachment.
     is_report: bool,
@@ -81,7 +81,7 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
         }
     }
     if length == raw.len() {
-        // Without a blank line before it, the body begins at the first line that is no header field.
+        // If no blank line ends the header, the body begins at the first line that is not a header field.
         length = lines(raw).take_while(|line| is_header_line(line)).map(<[u8]>::len).sum();
     }
     let (header, body) = raw.split_at(length);
@@ -145,7 +145,7 @@ impl Walk {
         }
     }
 
-    /// Counts a part; false beyond the limits.
+    /// Counts a part. Returns false if it exceeds the part or nesting limit.
     fn admit(&mut self, depth: usize) -> bool {
         self.parts += 1;
         let (parts, levels) = (limits::MIME_PARTS, limits::MIME_DEPTH);
@@ -307,7 +307,7 @@ fn data_url(rest: &str) -> Option<(String, Vec<u8>)> {
     let head = head.to_ascii_lowercase();
     let media_type = head.trim_end().strip_suffix("base64")?.split(';').next()?;
     let media_type = if media_type.contains('/') { media_type } else { "application/octet-stream" };
-    // Percent escapes are hexadecimal like those of quoted-printable.
+    // Percent escapes have the same hexadecimal form as quoted-printable ones, so reuse that decoder.
     let unescaped = quoted_printable(payload.replace('=', "%3D").replace('%', "=").as_bytes());
     Some((label(media_type), base64_decode(&unescaped)?))
 }
@@ -342,10 +342,10 @@ fn forward_heading(header: &Message<'_>) -> String {
     heading
 }
 
-/// Alternatives are ordered from plainest to richest.
+/// Picks the plainest alternative's text and the richest one's HTML. Alternatives are ordered from plainest to richest.
 fn select_alternative(mut alternatives: Vec<Body>) -> Body {
     let html = alternatives.iter_mut().rev().find_map(|body| body.html.take());
-    // Only the text will be stored, and the plain part may say just "Please view as HTML".
+    // The HTML is too large to store, so use the longest text: the plain part may say only "Please view as HTML".
     if html.as_ref().is_some_and(|html| html.len() > limits::BODY_BYTES) {
         alternatives.sort_by_key(|body| std::cmp::Reverse(body.text.len()));
     }

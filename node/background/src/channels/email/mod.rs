@@ -40,7 +40,7 @@ pub(crate) async fn run(session: &Session) {
         let is_held = |state: &State| state.meta.restore_hold.covers_account(&session.tenant, &session.id);
         loop {
             session.context.until(|state| !is_held(state)).await;
-            // The node may not have applied the hold yet.
+            // Stop receiving if a restore hold appears, since this node may not have applied it yet.
             tokio::select! {
                 () = session.context.until(is_held) => {}
                 () = Box::pin(session.supervise(folder_sync::Receiver::default())) => {}
@@ -51,7 +51,8 @@ pub(crate) async fn run(session: &Session) {
     tokio::join!(inbound, outbound);
 }
 
-/// The password or access token; `None` if the account only sends through a relay. A `rejected` token is replaced.
+/// The password or access token; `None` if the account only sends through a relay. Pass a token that the server refused
+/// as `rejected` to get a fresh one.
 async fn secret(session: &Session, rejected: Option<String>) -> Result<Option<Secret>, String> {
     if session.spec.has_secret {
         return Ok(Some(Secret::Password(session.secret()?)));

@@ -111,7 +111,8 @@ pub(super) fn summary(raw: &[u8]) -> Result<(ConversationParty, String), String>
     Ok((party(&header).unwrap_or_default(), label(header.subject().unwrap_or_default())))
 }
 
-/// `Reply-To` wins, because contact forms send every customer's mail from one address.
+/// The party that sent a message. `Reply-To` takes precedence over `From`, because contact forms send every customer's
+/// mail from one address.
 fn party(header: &Message<'_>) -> Option<ConversationParty> {
     let (from, reply_to) = (mailbox(header.from()), mailbox(header.reply_to()));
     match (from, reply_to) {
@@ -142,7 +143,7 @@ fn thread_keys(header: &Message<'_>) -> Vec<String> {
         let is_valid = (1..=MESSAGE_ID_BYTES).contains(&id.len())
             && id.bytes().all(|byte| byte.is_ascii_graphic() && !b"<>".contains(&byte));
         if is_valid && !keys.iter().any(|key| key == id) {
-            // At the limit, the last slot ends up with the root.
+            // At the limit, keep overwriting the last slot, so that it ends up holding the thread's root.
             keys.truncate(THREAD_KEYS - 1);
             keys.push(id.to_owned());
         }

@@ -1,5 +1,5 @@
-//! Mail that is ahead of the cursor again after a restore. It is reimported, because its conversations were lost, but
-//! gets no auto-reply. Mail from erased senders is skipped.
+//! Handles mail that is fetched again because a restore has rewound the cursor. It is reimported, because its
+//! conversations were lost, but gets no auto-reply. Mail from erased senders is skipped.
 
 use std::collections::BTreeMap;
 
@@ -28,9 +28,9 @@ const WARNING: &str =
 pub(super) enum ReplayStatus {
     /// Not a replay.
     New,
-    /// Possibly handled, since the folder may be read-only.
+    /// Unread, but possibly handled: in a read-only folder, mail is never marked as read.
     Unread,
-    /// Probably handled.
+    /// Marked as read, so probably handled.
     Read,
 }
 

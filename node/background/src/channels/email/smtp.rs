@@ -28,7 +28,7 @@ impl Transport for Client {
         let email = blocking(move || compose(&account, &row, &owned_message, files)).await;
         let email = email.map_err(Failure::permanent)?;
         let accepted = Box::pin(self.send_partially(session, &email)).await?;
-        // Earlier levels would bill a second id as a second part.
+        // Below feature level 3, a second id would be billed as a second message part.
         let assigned_id = accepted.id.filter(|_| session.context.has_level(3));
         let ids = std::iter::once(own_id).chain(assigned_id).collect();
         match accepted.rejected.is_empty() {

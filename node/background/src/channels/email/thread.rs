@@ -25,7 +25,7 @@ pub(super) fn message_id(session: &Session, id: MessageId) -> String {
 pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId> {
     let local = message_id.split('@').next()?;
     let (rows, account) = (session.context.cluster.rows(), (&session.tenant, &session.id));
-    // The alias comes first, since it follows a merge.
+    // Try the stored id mapping before the token, since the mapping still finds the message after a conversation merge.
     let known = [message_id, local].into_iter().find_map(|id| read::sent_message(&*rows, account, id));
     known.or_else(|| {
         Some(MessageId {

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use crate::channels::limits;
 
-/// Consecutive exact sizes after which a server's sizes are trusted.
+/// After this many consecutive downloads that match their listed size exactly, the server's sizes are trusted.
 const EXACT_STREAK: u32 = 3;
 
 /// Compares the downloads of a folder with their listed sizes.

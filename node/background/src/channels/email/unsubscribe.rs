@@ -66,7 +66,7 @@ pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, 
     let origin = spec.unsubscribe_url.clone().or_else(public);
     let link = origin.zip(token.as_ref()).map(|(origin, token)| format!("<{origin}/unsubscribe/{token}>"));
     let one_click = link.is_some().then(|| ("List-Unsubscribe-Post", "List-Unsubscribe=One-Click".to_owned()));
-    // Without IMAP, nothing would read the request.
+    // Offer the mailto method only with IMAP, since otherwise nothing would read the request.
     let mailto = spec.imap.is_some().then(|| {
         let token = token.map_or_else(String::new, |token| format!("%20{token}"));
         format!("<mailto:{}?subject=unsubscribe{token}>", spec.address)
@@ -76,8 +76,8 @@ pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, 
     list.into_iter().chain(one_click).collect()
 }
 
-/// Honours a token in the subject, regardless of the sender. The message is queued only if it may contain more than the
-/// opt-out.
+/// Processes an unsubscribe token in the subject, regardless of the sender. The message is queued for an agent only if
+/// it may contain more than the opt-out.
 pub(super) async fn handle_mailto(
     session: &Session,
     message: &mut InboundMessage,

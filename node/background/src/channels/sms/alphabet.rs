@@ -52,7 +52,7 @@ fn septets(character: char) -> Option<Vec<u8>> {
     basic.map(|(_, code)| vec![code]).or(extended.map(|(_, code)| vec![ESCAPE, *code]))
 }
 
-/// Each character is paired with its encoded size on the air interface.
+/// Splits a text into parts. Each character is given as its bytes and its encoded size on the air interface.
 fn split(characters: Vec<(Vec<u8>, usize)>, single: usize, concatenated: usize) -> Vec<Vec<u8>> {
     let total: usize = characters.iter().map(|(_, size)| size).sum();
     let capacity = if total <= single { single } else { concatenated };
@@ -72,14 +72,14 @@ fn split(characters: Vec<(Vec<u8>, usize)>, single: usize, concatenated: usize) 
 /// Decodes user data by its `data_coding` (SMPP 3.4 §5.2.19); `None` if it is binary.
 pub fn decode(data: &[u8], coding: u8, alphabet: SmsAlphabet) -> Option<String> {
     let encoding = match coding {
-        // The ranges add a message class or a message waiting indication.
+        // These ranges mean the default alphabet plus a message class or a message waiting indication.
         DEFAULT | 0x10..=0x13 | 0xc0..=0xdf | 0xf0..=0xf3 => {
             if alphabet == SmsAlphabet::Gsm && data.is_ascii() {
                 return Some(decode_gsm(data));
             }
             encoding_rs::WINDOWS_1252
         }
-        // Some SMSCs label GSM-7 as IA5, in which no text has these control characters.
+        // Some SMSCs label GSM-7 as IA5. Real IA5 text would not contain these control characters.
         1 if data.is_ascii() && data.iter().any(|byte| *byte < b' ' && !byte.is_ascii_whitespace()) => {
             return Some(decode_gsm(data));
         }
@@ -88,7 +88,7 @@ pub fn decode(data: &[u8], coding: u8, alphabet: SmsAlphabet) -> Option<String> 
         7 => encoding_rs::ISO_8859_8,
         UCS2 | 0x18..=0x1b | 0xe0..=0xef => encoding_rs::UTF_16BE,
         14 => encoding_rs::EUC_KR,
-        // Reserved in SMPP; Chinese gateways take it over from CMPP.
+        // Reserved in SMPP, but Chinese gateways use it for GBK, as CMPP does.
         15 => encoding_rs::GBK,
         _ => return None,
     };

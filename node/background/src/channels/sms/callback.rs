@@ -152,13 +152,14 @@ async fn record_receipt(account: Account<'_>, fields: &Value) -> Result<(), ApiE
         if number > 1 {
             return Ok(());
         }
-        // The receipt may have overtaken the gateway's response to the connector's node.
+        // The receipt may have arrived before the sending node has recorded the gateway's response.
         tokio::time::sleep(limits::RETRY_DELAY).await;
     }
     Err(ApiError::not_found(format!("SMS with the ID {id:.64}")))
 }
 
-/// A gateway has one id and one receipt for a text, but bills its parts.
+/// Derives an id for each part of a text. A gateway assigns one id and sends one receipt for the whole text, but bills
+/// each part.
 pub(super) fn part_id(id: &str, number: u8) -> String {
     format!("{id}#{number}")
 }
@@ -181,7 +182,7 @@ fn origin(account: Account<'_>) -> String {
     account.spec.sms.callback_url.clone().or(public).unwrap_or_default()
 }
 
-/// URLs end up in logs, so they carry a hash of the password.
+/// The callback token. It is a hash of the password, since URLs end up in logs.
 fn token(password: &str) -> String {
     hex::encode(digest::digest(&digest::SHA256, password.as_bytes()))
 }
@@ -208,7 +209,7 @@ fn field_name<'a>(sms: &'a SmsSpec, name: &'a str) -> &'a str {
     }
 }
 
-/// A field of a callback or response, by the gateway's name or dotted path.
+/// Reads a field of a callback or response, using the name or dotted path that this gateway has for it.
 pub(super) fn field(sms: &SmsSpec, fields: &Value, name: &str) -> Option<String> {
     let name = field_name(sms, name);
     match fields.get(name).or_else(|| fields.pointer(&format!("/{}", name.replace('.', "/"))))? {

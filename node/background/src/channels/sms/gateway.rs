@@ -19,7 +19,7 @@ use crate::channels::connector::Session;
 use crate::channels::outbox::Transport;
 
 const TWILIO: &str = "To={to}&From={from}&Body={text}&StatusCallback={receipt_url}&ValidityPeriod={validity_s}";
-/// The mask selects delivered, undelivered and rejected.
+/// Kannel's request template. `dlr-mask=19` requests the delivered, undelivered and rejected receipts.
 const KANNEL: &str = "?username={user}&password={password}&from={from}&to={to}&text={text}\
     &charset=UTF-8&coding={coding}&validity={validity_min}&dlr-mask=19&dlr-url={receipt_url}";
 
@@ -72,7 +72,8 @@ impl Gateway {
         }
         let redact = |quote: &str| {
             match message.content.text.as_str() {
-                // A single word could be part of the gateway's own message.
+                // Redact only texts of several words, since a single word could also occur in the gateway's own
+                // message.
                 echo if echo.trim().contains(' ') => quote.replace(echo, "…"),
                 _ => quote.to_owned(),
             }

@@ -15,8 +15,8 @@ const ACCOUNT_KEYWORDS: &str = "balance|credit|funds|quota|throttl|rate limit|to
 const RECIPIENT_KEYWORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
 const SENDER_KEYWORDS: &str = "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
 
-/// Returns the gateway's id of an accepted text, if it assigns one. `text` is the raw body, and `redact` removes
-/// what it echoes of the request.
+/// Classifies a response, and returns the gateway's id for an accepted text, if it assigns one. `text` is the raw body,
+/// and `redact` removes any request data that the body echoes.
 pub fn classify(
     sms: &SmsSpec,
     response: &Response,
@@ -50,7 +50,7 @@ pub fn classify(
             failure.message = format!("no message ID; {failure}");
             Scope::UnknownOutcome
         }
-        // Kannel uses this status for wrong passwords too.
+        // Kannel also returns 403 for a wrong password, so the text must be checked too.
         (_, 403) if lowercase.contains("not routable") => Scope::Unclassified,
         _ if failure.scope == Scope::Permanent && !is_recipient_error => Scope::Unclassified,
         // The gateway may have failed after sending the text, and it does not deduplicate retries.
@@ -91,7 +91,7 @@ fn twilio_scope(code: &str) -> Option<Scope> {
     }
 }
 
-/// Some gateways reject a text with 200.
+/// True if the body reports an error, since some gateways reject a text with HTTP 200.
 fn reports_error(body: &Value) -> bool {
     let status = body["status"].as_str().unwrap_or_default().to_lowercase();
     body["success"] == false
@@ -105,7 +105,8 @@ fn is_error_text(text: &str) -> bool {
     !["", "ok", "none", "null", "false", "success", "no error"].contains(&text.as_str())
 }
 
-/// The description of an error. Other fields may state the remaining balance, so they are only a fallback.
+/// Extracts the error description. The whole body is only a fallback, since other fields may mention the remaining
+/// balance and be mistaken for an account error.
 fn describe(sms: &SmsSpec, body: &Value, text: &str) -> String {
     let names = ["error", "error.message", "message", "description", "errors.0.description", "errors.0.detail"];
     let fields = names.into_iter().filter_map(|name| field(sms, body, name));

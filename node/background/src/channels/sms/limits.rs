@@ -4,7 +4,8 @@ use std::time::Duration;
 
 /// Fits a PDU with the largest `message_payload`. A longer PDU ends the session.
 pub const PDU_BYTES: usize = 66 << 10;
-/// Unacknowledged texts, and receipts, per session. The SMSC is asked to redeliver further ones.
+/// Maximum unacknowledged texts per session, with the same limit for receipts. The SMSC is asked to redeliver any
+/// further ones.
 pub const WINDOW: usize = 256;
 /// Timeout for connecting, and for a response from the carrier.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
@@ -24,7 +25,7 @@ pub const PARTIAL_TEXTS: usize = 1_000;
 pub const VALIDITY: Duration = Duration::from_secs(3 * 86_400);
 /// The longest `ValidityPeriod` that Twilio accepts.
 pub const TWILIO_VALIDITY: Duration = Duration::from_secs(36_000);
-/// SMSCs may reject a shorter validity period although they support the field.
+/// An SMSC may reject a validity period shorter than this even if it supports the field.
 pub const SHORT_VALIDITY: Duration = Duration::from_secs(3_600);
 /// Texts whose receipts are monitored for account errors. At a high rate, this is a sample.
 pub const WATCHED_TEXTS: usize = 32;

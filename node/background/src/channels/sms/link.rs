@@ -56,7 +56,7 @@ impl Link {
         self.close_reason().unwrap_or_default()
     }
 
-    /// A request that gets no response closes the link.
+    /// Sends a request and awaits its response. If none arrives, the link is closed.
     pub async fn request(&self, command: u32, body: Vec<u8>) -> Result<Pdu, Failure> {
         if let Some(reason) = self.close_reason() {
             return Err(Failure::provider(reason));

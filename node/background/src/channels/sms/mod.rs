@@ -20,7 +20,7 @@ mod smpp;
 mod smpp_status;
 mod submit;
 
-// The codecs import their settings from here, so that the fuzz target builds without the core.
+// The codecs import their settings from here, so that the fuzz target builds without the state machine.
 use strowger_model::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
 
 use crate::channels::connector::Session;

@@ -128,7 +128,7 @@ pub fn submit(from: &str, to: &str, coding: u8, segment: Segment, data: &[u8], v
     .concat()
 }
 
-/// §7.1.1.2. Unlike an absolute time, it does not depend on the SMSC's clock.
+/// Formats a relative time (SMPP 3.4 §7.1.1.2). Unlike an absolute time, it does not depend on the SMSC's clock.
 fn relative_time(period: Duration) -> String {
     let (minutes, seconds) = (period.as_secs() / 60, period.as_secs() % 60);
     let (days, hours) = (minutes / 1_440, minutes / 60 % 24);
@@ -145,7 +145,7 @@ fn address(text: &str) -> Vec<u8> {
     kind.into_iter().chain(text.bytes()).chain([0]).collect()
 }
 
-/// A string that ends at a NUL, or with its field.
+/// Reads a string that ends at the first NUL or at the end of the field.
 pub fn c_string(bytes: &[u8]) -> String {
     bytes.iter().take_while(|byte| **byte != 0).map(|byte| char::from(*byte)).collect()
 }
@@ -228,7 +228,7 @@ fn concatenation(value: &[u8]) -> Option<Segment> {
     (total > 1 && (1..=total).contains(&number)).then_some(Segment { reference, total, number })
 }
 
-/// The unread rest of a body.
+/// A cursor over the unread part of a PDU body.
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {

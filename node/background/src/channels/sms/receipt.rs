@@ -30,7 +30,8 @@ impl Receipt {
         Some(Self { id, failure: Some(failure) })
     }
 
-    /// The TLV repeats the id of `submit_sm_resp`, so only an id in the text is converted.
+    /// Parses an SMPP receipt. The id in the TLV is identical to the one in `submit_sm_resp`, so only an id in the
+    /// receipt text needs converting between decimal and hex.
     pub fn from_smpp(delivery: &Delivery, id_format: ReceiptIds) -> Option<Self> {
         // Many SMSCs write ASCII but echo the coding of the original message.
         let coding = if delivery.data.first() == Some(&0) { alphabet::UCS2 } else { alphabet::DEFAULT };

@@ -1,4 +1,4 @@
-//! Detects account errors that appear only in delivery receipts, and then admits one probe at a time.
+//! Detects account errors that appear only in delivery receipts, and then allows only one text at a time, as a probe.
 //!
 //! Any node may record a receipt, so receipts are read from the stored messages.
 
@@ -10,12 +10,13 @@ use tokio::time::Instant;
 
 use super::{SmsProtocol, gateway_errors, limits};
 
-/// Long, because each probe costs a text.
+/// Backoff between probes. It is long, because each probe is a real text.
 const PROBE_BACKOFF: Backoff = Backoff::from_secs(30, 900);
 
 #[derive(Default)]
 pub(crate) struct ReceiptMonitor {
-    /// In send order, since failures are reported sooner than deliveries.
+    /// The texts being monitored, in send order. Receipt order would mislead, since failures are reported sooner than
+    /// deliveries.
     watched: Vec<(MessageId, Instant)>,
     /// The error, and the number of failed probes.
     account_error: Option<(String, u32)>,
@@ -50,7 +51,7 @@ impl ReceiptMonitor {
                 _ => errors.push(None),
             }
         }
-        // A delivery clears the texts before it.
+        // A successful delivery shows that the account works, so stop watching it and all earlier texts.
         self.watched.drain(..self.watched.len() - errors.len());
         errors.retain(|error| error.as_ref().is_none_or(|error| streak_limit(protocol, error).is_some()));
         let error = errors.chunk_by(|a, b| a == b).find_map(|run| {
@@ -60,7 +61,7 @@ impl ReceiptMonitor {
         let pause = match error {
             Some(error) => self.trip(error),
             None if self.account_error.is_none() => Duration::ZERO,
-            // No probe yet, or one with a bad recipient.
+            // Either no probe has been sent yet, or it failed because of its recipient. Allow another.
             None if errors.is_empty() => {
                 self.watched.clear();
                 Duration::ZERO
@@ -77,7 +78,8 @@ impl ReceiptMonitor {
         }
     }
 
-    /// Returns the pause, which counts from the last watched text.
+    /// Records an account error, and returns the pause before the next probe, measured from when the last watched text
+    /// was sent.
     fn trip(&mut self, error: &str) -> Duration {
         let probes = self.account_error.as_ref().map_or(0, |(_, probes)| probes + 1);
         let elapsed = self.watched.last().map_or(Duration::ZERO, |(_, sent)| sent.elapsed());

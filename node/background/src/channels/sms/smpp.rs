@@ -41,7 +41,7 @@ impl Connector for Smpp {
         let read_loop = async {
             let Err(reason) = link.read(&texts, &receipts).await;
             link.close(&reason);
-            // The other branch reports it, unless a rejected bind comes first.
+            // `bind_task` reports the close reason, unless it first sees that the bind was rejected.
             std::future::pending::<Infallible>().await
         };
         let bind_task = async {
@@ -96,7 +96,8 @@ struct Bind<'a> {
     is_store_failing: AtomicBool,
 }
 
-/// A connector is stopped by dropping it. Without `unbind`, an SMSC may refuse the successor as already bound.
+/// Sends `unbind`, since a connector is stopped by dropping it. Otherwise, the SMSC may refuse the next connector as
+/// already bound.
 impl Drop for Bind<'_> {
     fn drop(&mut self) {
         self.link.close("not bound to the SMSC");
@@ -157,7 +158,7 @@ impl Bind<'_> {
             };
             return account.commit(SmsChange::Part(envelope, number, SmsPart { coding, data })).await;
         }
-        // Zeros are a placeholder, and would make every text a duplicate.
+        // An all-zero id is a placeholder. Using it for deduplication would make every text a duplicate.
         let id = id.filter(|id| normalise(id) != "0");
         match alphabet::decode(&data, coding, account.spec.sms.alphabet) {
             Some(text) => account.receive((&from, to), text, id.as_deref()).await,
@@ -188,7 +189,8 @@ impl Bind<'_> {
         if failure.is_none() && self.account.receipt(&id, None).await? {
             return Ok(());
         }
-        // The receipt of a part may arrive while the next is being sent, whose result must still be recorded.
+        // A part's receipt may arrive while the next part is being sent, so wait until the send result has been
+        // recorded.
         self.session.wait_settled().await;
         if !self.account.receipt(&id, failure).await? {
             tracing::warn!(account = %self.account.id, ?id, "SMS receipt matches no message; check `receipt_ids`");

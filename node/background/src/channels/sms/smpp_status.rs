@@ -24,7 +24,7 @@ pub fn classify(status: u32) -> Failure {
         0x15 | 0x100 | 0x102 => (Provider, "service unavailable"),
         // These fields are the same in every message.
         0x06 | 0x07 | 0x54 | 0x61 | 0x63 => (Provider, "unsupported option"),
-        // It may be one recipient's queue, but waiting is right in either case.
+        // This may affect only one recipient's queue, but pausing is appropriate in either case.
         0x14 => (Provider, "message queue full"),
         pdu::THROTTLED => (Provider, "throttled"),
         // Some countries forbid senders that others allow.

@@ -49,7 +49,7 @@ impl Transport for Submitter {
         let cached = self.accepted.lock().remove(&message.id);
         let mut ids = cached.unwrap_or_else(|| message.accepted.clone());
         if ids.len() >= encoded.parts.len() {
-            // The account's alphabet has changed, and with it the split.
+            // The account's alphabet has changed, so the text now splits differently. Start again.
             ids.clear();
         }
         if ids.len() > message.accepted.len() && session.context.has_level(3) {
@@ -111,7 +111,8 @@ impl Submitter {
         Err(failure)
     }
 
-    /// False if another attempt would repeat these parts.
+    /// Remembers the accepted parts. Returns false if they cannot be saved, in which case a retry would send them
+    /// again.
     fn save_progress(&self, session: &Session, id: MessageId, ids: Vec<String>) -> bool {
         if session.context.has_level(3) {
             return true;
@@ -121,7 +122,8 @@ impl Submitter {
     }
 }
 
-/// Retries through a loss of quorum, since only this node knows the ids.
+/// Commits the ids of the accepted parts. It keeps retrying during a loss of quorum, since only this node knows the
+/// ids.
 async fn commit_progress(account: Account<'_>, id: MessageId, ids: &[String]) -> Result<(), Failure> {
     let change = SmsChange::Accepted(account.id.clone(), id, ids.to_vec());
     while let Err(error) = account.commit(change.clone()).await {

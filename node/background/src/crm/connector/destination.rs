@@ -60,7 +60,7 @@ impl WriteBackTarget {
         }
     }
 
-    /// The line protocol has one connection.
+    /// The maximum number of concurrent writes. The line protocol allows only one, since it uses a single connection.
     pub(super) fn concurrency(&self) -> usize {
         match self {
             Self::Http(_) => limits::WRITE_BACK_CONCURRENCY,

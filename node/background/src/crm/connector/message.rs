@@ -21,7 +21,8 @@ pub fn id(record: &CdrRow) -> String {
     format!("{}-{}", record.call, record.started_at.0)
 }
 
-/// True if this CRM may access the call's recording. A CRM limited to some queues gets none that involves other queues.
+/// True if this CRM may access the call's recording. A CRM that is limited to certain queues gets no recording of a
+/// call that involved other queues.
 fn may_access_recording(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
     let is_in_scope = |queue: &QueueName| {
         let client = site.client_of_queue(queue);

@@ -1,8 +1,8 @@
 //! Looks up callers in external CRMs for the screen pop.
 //!
 //! The replicated state marks the calls that need a lookup, and the owning node performs it. The caller does not wait:
-//! the response is proposed when it arrives. An empty result is proposed only if the call is being held back from
-//! agents until then.
+//! the response is proposed when it arrives. An empty result is proposed only if routing to agents is waiting for the
+//! lookup.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

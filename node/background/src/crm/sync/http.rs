@@ -59,7 +59,7 @@ pub(super) fn sync(
             Ok((response, body))
         })?
         .map_err(failed)?;
-        // One page's validator says nothing about the others.
+        // Keep the HTTP validator only for a single file, since one page's validator does not cover the other pages.
         let watermark = validator(&response).filter(|_| is_whole_file);
         let mut next = response
             .headers()
@@ -96,8 +96,8 @@ enum Body {
     Json(Value),
 }
 
-/// Retries transient errors, since a sync that restarted instead might never get past a rate limit or a flaky proxy.
-/// The inner error is the source's.
+/// Fetches a page, retrying transient errors: a sync that restarted instead might never get past a rate limit or a
+/// flaky proxy. The inner error is a failure of the source.
 fn fetch<T>(
     importer: &SyncImporter<'_>,
     page: usize,
@@ -163,7 +163,8 @@ fn read_body(importer: &SyncImporter<'_>, response: &mut Response, is_json: bool
         .map_err(Failure::provider)
 }
 
-/// The mapped fields of an item, or all of them without a mapping. A mistyped path must not clear a column.
+/// The mapped fields of an item, or all of its fields if there is no mapping. A path that matches nothing is omitted,
+/// so that a typo cannot clear a column.
 fn columns(source: &JsonSource, item: &Value) -> Map<String, Value> {
     if source.fields.is_empty() {
         return item.as_object().cloned().unwrap_or_default();

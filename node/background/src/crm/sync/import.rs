@@ -124,8 +124,8 @@ impl<'o> SyncImporter<'o> {
         Err(SyncAbort::Failed(what))
     }
 
-    /// Parses a row; `None` if it is unchanged, or if its customer was merged into another, in which case every sync
-    /// would commit it to no effect.
+    /// Parses a row. Returns `None` if it is unchanged, or if its customer was merged into another one, since every
+    /// sync would otherwise commit that row to no effect.
     fn parse_if_changed(&mut self, row: CustomerLine) -> Result<Option<Profile>, String> {
         let id = row.id.trim().to_owned();
         let with_id = |reason: String| {

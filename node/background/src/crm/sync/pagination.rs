@@ -99,7 +99,8 @@ pub(super) fn check_last_page(body: &Value, rows: usize, is_first: bool) -> Resu
             || value.as_u64() > Some(0)
             || value.as_object().is_some_and(|fields| fields.values().any(Value::is_string))
     };
-    // Once pages have been followed, a total may have changed meanwhile, and some APIs always return a cursor.
+    // Trust these hints only on the first page: after that, the total may have changed, and some APIs always return a
+    // cursor.
     let hint = find(NEXT_PAGE_HINTS, &is_set)
         .filter(|_| rows > 0)
         .or_else(|| find(TOTAL_FIELDS, &|value| value.as_u64() > Some(rows as u64)))
@@ -112,7 +113,7 @@ pub(super) fn check_last_page(body: &Value, rows: usize, is_first: bool) -> Resu
     }
 }
 
-/// Collects all fields outside arrays, which excludes the customers' own.
+/// Collects all fields that are not inside an array, which leaves out the fields of the customer items.
 fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>) {
     for (name, inner) in value.as_object().into_iter().flatten() {
         fields.push((name.as_str(), inner));
@@ -120,7 +121,8 @@ fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>
     }
 }
 
-/// Resolves a reference. It must keep the origin, because requests carry credentials.
+/// Resolves the next page's URL against the current one. It must have the same origin, because requests carry
+/// credentials.
 pub(super) fn resolve(base: &Url, reference: &str) -> Result<Url, String> {
     let next = base.join(reference).map_err(|reason| format!("invalid URL of the next page: {reason}"))?;
     if next.origin() != base.origin() {

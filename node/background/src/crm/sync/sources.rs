@@ -141,7 +141,8 @@ fn sync_line_protocol(mut importer: SyncImporter<'_>, host: &LineLookup) -> Resu
 }
 
 pub(super) struct JsonRows {
-    /// Matching headings is slow, and most rows have the keys of the previous one.
+    /// Caches the column layout for the previous row's keys. Matching headings is slow, and most rows have the same
+    /// keys.
     layouts: BTreeMap<Vec<String>, Result<CustomerColumns, String>>,
     /// All columns so far. Rows may omit empty values, and each change of columns costs a commit.
     names: BTreeSet<String>,

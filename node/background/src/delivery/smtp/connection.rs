@@ -82,7 +82,8 @@ impl Connection {
                 return Err(refusal);
             }
             if rejected.len() + 1 == envelope.to().len() {
-                // One bad address must not fail the message for a recipient who is only deferred.
+                // Every recipient was refused. Prefer a retriable refusal, so that one bad address does not fail the
+                // message for a recipient who is only deferred.
                 return Err(retriable.unwrap_or(refusal));
             }
             let is_retriable = failure.scope != Scope::Permanent;

@@ -155,7 +155,7 @@ async fn quit_at(deadline: Instant, idle: Weak<Mutex<Option<Idle>>>) {
     let expired = idle.lock().await.take();
     if let Some(Idle { connection, timer }) = expired {
         connection.quit().await;
-        // It is this task's own handle.
+        // This is the current task's own abort handle, so drop it only after the QUIT.
         drop(timer);
     }
 }

@@ -50,7 +50,7 @@ impl Refusal {
         let text = self.text.as_str();
         match (self.code, self.phase) {
             (Some(code), _) => Failure::new(self.scope(code), text),
-            // RFC 1047.
+            // The server may have accepted the message without confirming it (RFC 1047).
             (None, Phase::EndOfData) => Failure::unknown_outcome(format!("the SMTP server did not confirm it: {text}")),
             (None, Phase::Mail) => Failure::provider(text),
             (None, Phase::Rcpt | Phase::Data) => Failure::unclassified(text),
@@ -83,7 +83,7 @@ impl Refusal {
             return Scope::Provider;
         }
         match status {
-            // The address, mailbox or size.
+            // A problem with this message's address, mailbox or size.
             Some((1, _) | (2, 1..=4) | (3, 4) | (6, 7)) => message_scope,
             _ if code == 552 && mentions(&["size"]) => message_scope,
             _ if !is_transient && mentions(&["sender"]) => Scope::Unclassified,
@@ -102,7 +102,8 @@ impl Refusal {
     }
 }
 
-/// The sender's address, quota or login, or the mail system. Details above 30 are those of Exchange Online.
+/// True for a status about the sender's address, quota or login, or about the mail system. Detail codes above 30 are
+/// specific to Exchange Online.
 fn is_account_status(status: (u16, u16)) -> bool {
     matches!(status, (1, 7 | 8 | 90) | (2, 251..=255) | (3, 1 | 2 | 5) | (4, 5) | (7, 8..=14 | 57 | 60))
 }
@@ -115,7 +116,7 @@ pub fn enhanced_status(text: &str) -> Option<[u16; 3]> {
     })
 }
 
-/// The id in a 250 reply: Outlook names the rewritten Message-ID, and Amazon SES its local part.
+/// Extracts the id from a 250 reply: Outlook reports the rewritten Message-ID, and Amazon SES reports its local part.
 pub(super) fn assigned_id(line: &str) -> Option<&str> {
     let mut words = line.split_whitespace();
     let bracketed = words.clone().find_map(|word| word.strip_prefix('<')?.strip_suffix('>'));

@@ -31,7 +31,8 @@ const CODE_DIGITS: usize = 3;
 pub(super) struct Stream {
     socket: BufReader<Either<TcpStream, TlsStream<TcpStream>>>,
     peer: SocketAddr,
-    /// The client expects a greeting, which the server does not repeat after STARTTLS.
+    /// A synthetic greeting that is still to be read. The client library expects one, but the server does not repeat
+    /// its greeting after STARTTLS.
     greeting: &'static [u8],
     column: usize,
 }
@@ -62,7 +63,8 @@ impl Stream {
     }
 }
 
-/// Each address has its own timeout, so that a dead one does not hide the others.
+/// Connects to the first reachable address. Each has its own timeout, so that an unreachable one does not prevent
+/// trying the others.
 async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host((endpoint.host.clone(), endpoint.port)).await?.collect();
     let mut result = Err(io::Error::other("the host has no address"));
@@ -76,7 +78,8 @@ async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
     result
 }
 
-/// Plaintext that follows the last reply is dropped with the buffer (RFC 3207 §4.2).
+/// Negotiates STARTTLS. Any plaintext after the last reply is discarded with the read buffer, as RFC 3207 §4.2
+/// requires.
 async fn start_tls(socket: &mut TcpStream, hello: &ClientId) -> io::Result<()> {
     let (reader, mut writer) = socket.split();
     let mut lines = BufReader::new(reader.take(limits::SMTP_PLAINTEXT_BYTES)).lines();

@@ -15,7 +15,8 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 
 impl Report<'_> {
     pub(super) fn breakdowns(&self, totals: &CdrTotals) -> Vec<Section> {
-        // Only campaign calls have a queue among outbound calls.
+        // The only outbound calls that have a queue are campaign calls, so a report filtered by queue needs this
+        // section only if it has some.
         let has_outbound = !self.is_queue_filtered() || !totals.campaigns.is_empty();
         let sections = [
             has_outbound.then(|| self.outbound_section(totals)),

@@ -1,6 +1,7 @@
-//! Totals that stored statistics lack, from one pass over the period's calls.
+//! Report totals that the stored statistics do not provide, computed in one pass over the period's calls.
 //!
-//! The calls come from the reporting database or, while that is incomplete, from the CDRs. The totals are the same.
+//! The calls come from the reporting database or, while that is incomplete, from the CDRs. Both sources give the same
+//! totals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -45,7 +46,7 @@ pub(super) struct TrunkUsage {
     pub inbound_ms: u64,
     pub outbound_ms: u64,
     pub billed_minutes: u64,
-    /// Costs are in millionths of the currency.
+    /// Costs are in millionths of a currency unit.
     pub outbound_cost: u64,
     pub inbound_cost: u64,
     pub rental: u64,
@@ -59,7 +60,7 @@ struct Pass<'r> {
     scope: Option<RowFilter>,
     tariffs: Vec<BillingTerms>,
     calls: usize,
-    /// By outcome category. Their products and segments are looked up at the end.
+    /// Calls and customers by outcome category. Their products and segments are looked up after the pass.
     categories: BTreeMap<String, Category>,
     totals: CdrTotals,
 }
@@ -87,7 +88,8 @@ impl Report<'_> {
         self.request.queue.is_some() || !(scope.is_unrestricted() || scope.is_client_scope())
     }
 
-    /// Prorates rentals by day, up to today, in cents that add up to the rental over a month.
+    /// Adds monthly trunk rentals, prorated by day up to today. Daily amounts are whole cents, rounded so that a full
+    /// month sums to the rental.
     fn add_rentals(&self, totals: &mut CdrTotals, tariffs: &[BillingTerms]) {
         const CENT: u64 = 10_000;
         let (mut start, to) = self.request.period;
@@ -115,7 +117,8 @@ impl<'r> Pass<'r> {
         Self { report, rows, scope, tariffs, calls: 0, categories: BTreeMap::new(), totals }
     }
 
-    /// Outcomes count when a call ends, which may be the day after it started.
+    /// The range of call start times to scan. It begins a day before the period, because outcomes count when a call
+    /// ends.
     fn start_range(&self) -> Range<TimeMs> {
         let (from, to) = self.report.request.period;
         from.before(strowger_model::limits::DAY_MS)..to
@@ -238,7 +241,8 @@ impl<'r> Pass<'r> {
         Ok(())
     }
 
-    /// A call that started before the period occupies channels, but is not counted.
+    /// Adds a call's trunk usage. `is_counted` is false for a call that started before the period, which contributes
+    /// only to peak channel usage.
     fn add_trunks(&mut self, call: &CallDigest<'_>, is_counted: bool) {
         let terms = BillingTerms::effective_at(&self.tariffs, call.ended_at);
         for (index, leg) in call.legs.iter().enumerate() {

@@ -44,7 +44,7 @@ impl DialCounts {
 #[derive(Default)]
 pub(super) struct DialTotals {
     pub all: DialCounts,
-    /// Erased calls have no campaign.
+    /// By campaign. The `None` key holds erased calls, which have no campaign.
     pub campaigns: BTreeMap<Option<CampaignName>, DialCounts>,
     /// By the local hour in which the call started, such as `09:00`.
     pub hours: BTreeMap<String, DialCounts>,
@@ -83,7 +83,8 @@ impl Report<'_> {
         }
     }
 
-    /// A conversion that was reported through the API counts for the lead's last contact.
+    /// True if the call meets the campaign's goal. A conversion that was reported through the API is attributed to the
+    /// lead's last answered call.
     fn is_conversion(&self, rows: &dyn RowsRead, row: &CdrRow) -> bool {
         let Some(task_ref) = &row.task else {
             return false;

@@ -10,7 +10,7 @@ use super::{RenderedFile, ReportRun, export_with};
 use crate::reporting::overview::{self, Request};
 use crate::reporting::statements::site_language;
 
-/// Writes the file. A client's report shows what that client's token would.
+/// Writes the HTML file. A client's report contains only the data that the client's API token can access.
 pub(super) async fn render_file(
     context: &Arc<NodeContext>,
     report_run: &ReportRun,

@@ -26,7 +26,7 @@ use crate::reporting::format::translator;
 use crate::reporting::saved::SavedReport;
 use crate::reporting::statements::site_language;
 
-/// Writes the file with a supervisor's visibility in this scope.
+/// Runs the saved report with a supervisor's permissions, limited to `scope`, and writes the result to a file.
 pub(super) async fn render_file(
     context: &Arc<NodeContext>,
     report_run: &ReportRun,
@@ -42,7 +42,7 @@ pub(super) async fn render_file(
         (viewer(&state, Role::Supervisor, scope, mask), site_language(&state))
     };
     let erasure = personal_reports::last_erasure(&context.state.read());
-    // A stored file outlives the retention of its source rows.
+    // A stored file outlives the retention period of its source rows, so mask personal data in it.
     let is_stored = report_run.spec.dir.is_some();
     if is_stored {
         viewer.masking.numbers = PrivacyLevel::Hidden;
@@ -85,7 +85,8 @@ pub(super) async fn render_file(
     Ok(RenderedFile { temp: temp?, name: report_run.file_name(), media_type: content_type(format) })
 }
 
-/// Masks the result instead of the query, because joins on a masked ID could not use an index.
+/// Hides customer IDs in the result. They are not masked in the query itself, because joins on a masked ID could not
+/// use an index.
 fn hide_customer_ids(result: &mut QueryResult) {
     for row in &mut result.rows {
         for (name, value) in result.columns.iter().zip(row) {

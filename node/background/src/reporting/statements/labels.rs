@@ -22,7 +22,7 @@ pub(super) enum LineValue {
     Permille(&'static str, fn(&Statement) -> Option<u64>),
 }
 
-/// A title and a definition, or a label in both languages.
+/// A pair of strings: either a title and its definition, or a label in English and Chinese.
 type Texts = [&'static str; 2];
 
 pub(super) struct LineDefinition {

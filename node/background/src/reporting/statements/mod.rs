@@ -75,13 +75,13 @@ fn aggregate(rows: &dyn RowsRead, ownership_history: &OwnershipHistory, calls: S
     }
 }
 
-/// A statement's current totals, with the version that was sent.
+/// A statement's current totals, and the version that was sent to the client, if any.
 #[derive(Clone, Debug)]
 pub struct GeneratedStatement {
     month: BillingMonth,
     /// The client's display name.
     title: String,
-    /// The current site, for the addresses.
+    /// The current site configuration, which supplies the issuer's and the client's postal addresses.
     site: Arc<Site>,
     /// The generation time and totals; `None` if CDRs of the month were deleted.
     current: Option<(TimeMs, Statement)>,
@@ -94,7 +94,7 @@ impl GeneratedStatement {
     /// The generation time and totals.
     ///
     /// # Errors
-    /// CDRs of the month were deleted, and a client must not get a partial bill.
+    /// Fails if CDRs of the month were deleted, because a client must not get a partial bill.
     fn totals(&self) -> Result<(TimeMs, Statement), String> {
         let error = "CDRs for this month were deleted by the retention policy";
         self.current.clone().ok_or_else(|| error.to_owned())
@@ -176,9 +176,9 @@ fn load_sent(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedSta
 /// Generates the statement to send, and commits it. An already committed statement takes precedence.
 ///
 /// # Errors
-/// It cannot be generated or committed, for example because CDRs of the month were deleted.
+/// Fails if the statement cannot be generated or committed, for example because CDRs of the month were deleted.
 pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
-    // This is retried repeatedly while the mail server is down.
+    // Avoid rescanning the CDRs, since the caller retries repeatedly while the mail server is down.
     if let Some(generated) = load_sent(context, &month) {
         return Ok(generated);
     }

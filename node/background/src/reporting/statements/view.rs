@@ -98,7 +98,7 @@ pub(super) fn statement(generated: &GeneratedStatement, audience: StatementAudie
     let contacts = totals.count(Stat::Contacts);
     let total = |is_cost| {
         let total = totals.total(is_cost);
-        // With conversations, the charges are not those of calls alone.
+        // Omit the price per call if there were digital conversations, since the total then covers more than calls.
         let per_contact = total.checked_div(contacts).filter(|_| is_cost || totals.channels.is_empty());
         (Some(format_rounded(total)), per_contact.map(format_rounded))
     };

@@ -115,7 +115,8 @@ impl Chart {
         Self { is_categorical: true, ..self }
     }
 
-    /// Leaves the title to screen readers, for a chart below a heading that repeats it.
+    /// Hides the caption but keeps the title for screen readers. Use it when the heading above the chart already shows
+    /// the title.
     pub fn without_caption(self) -> Self {
         Self { shows_title: false, ..self }
     }
@@ -156,7 +157,7 @@ impl Chart {
         self.series.iter().filter(|series| series.mark == Mark::Bar)
     }
 
-    /// The shortest axis with round, whole steps that covers all values.
+    /// The smallest axis range that covers all values and has grid lines at round integers.
     fn axis(&self) -> Axis {
         if self.is_percent {
             return Axis { low: 0.0, high: 100.0 };

@@ -9,7 +9,8 @@ const PHONE_DIGITS_MIN: usize = 7;
 /// True for text that a spreadsheet would evaluate, or show without its leading zeros or last digits. Exports prefix
 /// it with an apostrophe.
 pub fn needs_guard(text: &str) -> bool {
-    // Text that already looks guarded must survive the round trip.
+    // Ignore existing apostrophes, so that text which already looks guarded gets another one and survives export and
+    // re-import.
     let text = text.trim_start_matches('\'');
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     text.starts_with(['=', '+', '-', '@']) || (is_number && text.len() > 1 && (text.starts_with('0') || text.len() > 8))
@@ -25,7 +26,8 @@ pub fn is_formula(text: &str) -> bool {
     }
 }
 
-/// Removes the apostrophe of [`needs_guard`], or the `="007"` that other exporters use.
+/// Removes a formula guard: our leading apostrophe (see [`needs_guard`]), or the `="007"` form that other exporters
+/// use.
 pub(crate) fn unguard(text: &str) -> &str {
     let formula = text.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
     let guarded = text.strip_prefix('\'').filter(|rest| needs_guard(rest));
@@ -84,7 +86,8 @@ pub fn split_phones(text: &str) -> Vec<String> {
     let text = [":::", " or ", " oder "].iter().fold(text.to_owned(), |text, word| text.replace(word, ";"));
     let mut numbers = Vec::new();
     for part in text.split([';', '|', '\n', '，', '、', '；']).filter(|part| !is_placeholder(part)) {
-        // These also occur within a number, so they separate only where both sides are long enough.
+        // These separators also occur inside a single number, so split only where both sides have enough digits to be a
+        // phone number.
         let mut pieces = vec![part.to_owned()];
         for separator in [",", "/", " +"] {
             pieces = pieces.iter().flat_map(|piece| split_between_numbers(piece, separator)).collect();

@@ -24,7 +24,8 @@ const LAST_NAME: &str = "lastname surname familyname nachname familienname 姓";
 const FIRST_NAME: &str = "name.first";
 const MIDDLE_NAME: &str = "name.middle";
 
-/// A phone heading consists of these words, and of any qualifiers. Longer words come before their prefixes.
+/// A phone column's heading consists of these words and optional qualifiers. Each word is listed before any shorter
+/// word that is its prefix, so that the longest one matches.
 const PHONE_WORDS: &str = "telephone téléphone teléfono telefono telefone telefon phones phone mobile mobil móvil cellular celular cell landline \
     festnetz handy rufnummer msisdn tel 电话 手机 座机";
 const PHONE_QUALIFIERS: &str = "numbers number nummer num no nr value home business work office company main primary secondary other \
@@ -36,7 +37,7 @@ pub fn phone_field() -> Field {
     Field { pattern: Some(is_phone_heading), ..Field::new("number", "").repeated() }
 }
 
-/// The fields `country_code` and `area_code`, for lists that split their numbers.
+/// The fields `country_code` and `area_code`, for lists that store the parts of a phone number in separate columns.
 pub fn prefix_fields() -> [Field; 2] {
     [Field::new("country_code", COUNTRY_CODE), Field::new("area_code", AREA_CODE)]
 }
@@ -59,7 +60,7 @@ fn is_phone_heading(folded: &str) -> bool {
     is_phone
 }
 
-/// Prepends the codes from their own columns to a number that lacks them.
+/// Prepends the country and area codes, taken from separate columns, to a number that lacks them.
 pub fn with_prefixes(number: &str, country: Option<&str>, area: Option<&str>, locale: &Locale) -> String {
     if number.starts_with('+') || number.starts_with("00") {
         return number.to_owned();
@@ -78,7 +79,8 @@ fn is_one_of(words: &str, heading: &str) -> bool {
     words.split(' ').any(|word| word == heading)
 }
 
-/// Whether a do-not-call cell is set. Anything but a clear no counts, such as the date of the request.
+/// Whether a do-not-call cell is set. Any value other than a clear "no" or an empty placeholder counts as set, such as
+/// the date of the request.
 pub fn is_flagged(text: &str) -> bool {
     cell::parse_bool(text).unwrap_or_else(|| !cell::is_placeholder(text) && fold(text) != "allow")
 }
@@ -138,7 +140,8 @@ pub fn customer_schema(kind: &Kind) -> Schema {
     Schema { keeps_unknown: true, adjust: Some(keep_name_parts), ..schema_with(built_in, &kind.fields) }
 }
 
-/// If there is both a full and a last name, the former may be a company's, so the name parts remain separate fields.
+/// If a table has both a full name and a last name column, the full name may be a company's. The first and middle names
+/// are then kept as separate fields instead of being merged into it.
 fn keep_name_parts(headings: &[String], fields: &mut [Option<String>]) {
     let is_unmatched_last_name =
         |(heading, field): (&String, &Option<String>)| is_one_of(LAST_NAME, heading) && field.as_ref() == Some(heading);
@@ -175,7 +178,8 @@ pub struct CustomerColumns {
 impl CustomerColumns {
     /// For a table that was opened with [`customer_schema`].
     pub fn from_table(table: &Table, locale: &Locale) -> Self {
-        // Address books export dozens of empty columns, which would exceed a customer's fields.
+        // Address books export dozens of empty columns. Drop these from wide tables, which would otherwise exceed the
+        // limit on a customer's fields.
         let is_wide = table.columns.len() > WIDE_COLUMNS;
         let fields: Vec<Option<String>> =
             table.columns.iter().map(|column| column.field.clone().filter(|_| column.has_data || !is_wide)).collect();
@@ -252,7 +256,8 @@ pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
     Ok(line)
 }
 
-/// A short row may be truncated or shifted, and importing it would clear stored values.
+/// Rejects rows with errors or too few cells. A short row may be truncated or shifted, and importing it would clear
+/// stored values.
 fn check_row(row: &Row, width: usize) -> Result<(), String> {
     match &row.error {
         Some(error) => Err(error.clone()),

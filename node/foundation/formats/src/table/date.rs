@@ -2,7 +2,8 @@
 
 use jiff::civil::{Date, Time};
 
-/// How `03/04/25` is read. A leading four-digit year or a month name needs no order.
+/// The order of the parts in an ambiguous date such as `03/04/25`. Dates with a leading four-digit year or a month name
+/// do not depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DateOrder {
     /// 3 April 2025.

@@ -73,7 +73,7 @@ const COMPANY_WORDS: &str = "inc llc ltd corp co gmbh group holdings logistics s
 enum Phrase {
     /// A term such as "DNC", which can also be part of a name.
     Label,
-    /// A request that a time can restrict.
+    /// A request such as "do not call", which may be limited to certain times.
     Request,
     Removal,
     /// At most flags the row for review.
@@ -95,7 +95,8 @@ fn expand(pattern: &str) -> Vec<String> {
     })
 }
 
-/// The strongest DNC mark in a text. Outside notes, a label counts only at the end of a clause, and is ambiguous.
+/// The strongest do-not-call indication in a text. In columns other than notes, a label such as "DNC" counts only at
+/// the end of a clause, and then only as ambiguous.
 pub(crate) fn mark_in(text: &str, is_note: bool) -> Option<Mark> {
     if !text.contains(char::is_alphabetic) {
         return None;
@@ -139,7 +140,8 @@ fn clause_mark(clause: &str, is_note: bool) -> Option<Mark> {
     marks.max()
 }
 
-/// The longest phrase at the start, and its length in words. A label does not extend a request.
+/// The longest known phrase at the start of `words`, and its length in words. Once a request has matched, a longer
+/// label does not replace it.
 fn leading_phrase(words: &[String]) -> Option<(Phrase, usize)> {
     // The name "Don Tring" is not "don't ring".
     if matches!(words, [first, second, ..] if first == "don" && second != "t") {
@@ -167,7 +169,7 @@ fn is_negated(kind: Phrase, before: &[String]) -> bool {
     word.is_some_and(|word| is_in("not dont non kein", word) || word == "no" && kind == Phrase::Label)
 }
 
-/// True for the rest of "DNC: no" or "DNC scrubbed".
+/// True if the words after a DNC label say that it does not apply, as in "DNC: no" or "DNC scrubbed".
 fn is_cleared(after: &[String]) -> bool {
     let after = &after[usize::from(after.first().is_some_and(|word| word == "list"))..];
     after.first().is_some_and(|word| {

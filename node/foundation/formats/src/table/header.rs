@@ -79,7 +79,8 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
     Header { row: rows.pop(), titles: rows, known }
 }
 
-/// The header's cell count, plus one if the data rows end with a separator and the header does not.
+/// The expected number of cells in a data row: that of the header, plus one if the data rows have a trailing separator
+/// and the header does not.
 pub fn written_width(grid: &Grid, header: Option<&Row>) -> usize {
     let Some(header) = header else {
         return 0;

@@ -8,12 +8,13 @@ use strowger_api::LeadTreatment;
 use crate::table::dnc_text::mark_in;
 use crate::table::{cell, crm};
 
-/// VICIdial's system statuses of leads that are still to be worked, then plain words.
+/// Statuses of leads that still need to be dialled: VICIdial's system codes, followed by common words.
 const DIAL: &str = "new queue a aa am al b ab n na drop xdrop pdrop adct pu eri lrerr callbk qcfail timeot afthrs nanque \
     maxcal qvmail newlead open active pending fresh due todo notcalled notcontacted opennotcontacted noanswer busy \
     machine answeringmachine voicemail callback retry abandoned failed neu offen 新 未联系 未接 忙";
 
-/// Statuses of finished leads. `CBHOLD` and `INCALL` belong to an agent of the other dialer, and are in neither list.
+/// Statuses of finished leads. `CBHOLD` and `INCALL` are in neither list, because such leads are assigned to an agent
+/// on the other dialer.
 const FINISHED: &str = "sale ni np dec dc adc xfer afax pm svyext svyvm svyhu svyrec svyclm mlinat lsmerg wn dup sold \
     salemade won lost closed closedwon closedlost converted done complete completed finished answered reached sent \
     dropped notinterested nointerest declined declinedsale refused disconnected disconnectednumber wrongnumber badnumber \
@@ -35,7 +36,7 @@ const NO_CONSENT: &str =
 /// Headings of a flag that permits calls.
 const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls";
 
-/// Also narrows full-width letters, as a Chinese input method types them.
+/// Like [`crate::table::fold`], but also converts the full-width letters of Chinese input methods to ASCII.
 pub(crate) fn fold(text: &str) -> String {
     let narrow = |c: char| match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),

@@ -4,13 +4,13 @@ use crate::table::Error;
 
 pub const ROW_BYTES: usize = 1 << 20;
 
-/// Columns that hold a value.
+/// The maximum number of columns, not counting trailing empty ones.
 pub const COLUMNS: usize = 1_024;
 
-/// Bytes of text in a workbook, vCard file or pipe, all of which are held in memory.
+/// The maximum bytes of text in a workbook, vCard file or pipe, since these are held in memory.
 pub const MEMORY_BYTES: usize = 192 << 20;
 
-/// Non-empty rows that are searched for the header.
+/// How many non-empty rows are searched for the header.
 pub(crate) const HEADER_ROWS: usize = 30;
 
 pub(crate) fn row_too_long() -> Error {

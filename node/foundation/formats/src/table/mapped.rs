@@ -11,7 +11,7 @@ use crate::table::notation::{Dialect, Evidence, Notation};
 use crate::table::source::{Grid, NUMERIC};
 use crate::table::{CellFormat, Error, Locale, Schema, Source, cell, fold, number, vcard, workbook};
 
-/// The columns that a reject file appends. They are dropped when it is imported.
+/// The extra columns in a file of rejected rows. They are ignored when that file is corrected and imported again.
 pub const REJECT_COLUMNS: [&str; 2] = ["line", "reason"];
 
 /// Labels of a totals row.
@@ -26,7 +26,7 @@ pub struct Options {
     pub encoding: Option<String>,
     /// The name of a workbook's sheet.
     pub sheet: Option<String>,
-    /// Columns, by heading or number, with their fields. `-` ignores the column.
+    /// Explicit mappings from a column, given by heading or number, to a field. The field `-` ignores the column.
     pub map: Vec<(String, String)>,
     /// For all date columns.
     pub date_order: Option<DateOrder>,
@@ -37,7 +37,7 @@ pub struct Options {
 /// How a column was interpreted.
 #[derive(Clone, Debug, Default)]
 pub struct Column {
-    /// As in the file, or `column 3` if it has none.
+    /// The heading from the file, or a generated one such as `column 3` if there is none.
     pub heading: String,
     /// `None` if the column is ignored.
     pub field: Option<String>,
@@ -59,7 +59,8 @@ pub struct Row {
     pub cells: Vec<String>,
     /// Why the row must be rejected.
     pub error: Option<String>,
-    /// The cells that follow a comma and a space, and so may continue the previous cell.
+    /// The indices of cells that follow a comma and a space. Each may be the rest of the previous cell, split at an
+    /// unquoted comma.
     pub continuations: Vec<usize>,
 }
 
@@ -133,7 +134,8 @@ impl Table {
         while headings.pop_if(|heading| heading.is_empty()).is_some() {}
         let is_reject_file = headings.len() > 2 && headings.ends_with(&REJECT_COLUMNS.map(str::to_owned));
         headings.truncate(headings.len() - if is_reject_file { 2 } else { 0 });
-        // A workbook's cells cannot shift, so one beyond the header is merely an unnamed column.
+        // In a workbook, a stray separator cannot shift cells, so a cell beyond the last heading is just an unnamed
+        // column.
         if header.is_none() || (sheet.grid.separator().is_none() && !is_reject_file) {
             for row in sheet.grid.rows() {
                 headings.resize(headings.len().max(row?.cells.len()), String::new());
@@ -237,11 +239,11 @@ impl Table {
         Ok(())
     }
 
-    /// The rows below the header, without repetitions of it.
+    /// The rows below the header, skipping any repeated header rows.
     fn data_rows(&self) -> impl Iterator<Item = Result<Row, Error>> {
         let is_header =
             |row: &Row| self.header.as_ref().is_some_and(|header| row.line <= header.line || row.cells == header.cells);
-        // A reject file guards every column.
+        // A file of rejected rows has formula guards in every column, so they are removed even from verbatim columns.
         let is_verbatim = move |index: usize| {
             !self.is_reject_file && self.columns.get(index).is_some_and(|column| column.is_verbatim)
         };
@@ -249,18 +251,21 @@ impl Table {
         rows.map(|row| Ok(self.fit_to_columns(row?)))
     }
 
-    /// Fits a row to the columns. Its `continuations` remain only if they were joined.
+    /// Adjusts a row to the table's column count. `continuations` is cleared unless those cells were joined to their
+    /// predecessors.
     fn fit_to_columns(&self, mut row: Row) -> Row {
         let width = self.columns.len();
         let trim = |row: &mut Row, width| {
             while row.cells.len() > width && row.cells.pop_if(|text| text.is_empty()).is_some() {}
         };
-        // A correction may have shifted the two appended cells.
+        // Drop the `line` and `reason` cells from the end of the row, since the user's correction may have shifted
+        // them.
         if self.is_reject_file && row.cells.len() > width {
             trim(&mut row, width + 2);
             row.cells.truncate(width.max(row.cells.len().saturating_sub(2)));
         }
-        // Unquoted commas, as in `Meyer, Anna`, are joined only if they explain the surplus exactly.
+        // Rejoin cells split at unquoted commas, as in `Meyer, Anna`, but only if that accounts for exactly the number
+        // of extra cells.
         if !self.is_reject_file && row.cells.len() == self.written_width + row.continuations.len() {
             for index in row.continuations.iter().rev() {
                 let rest = row.cells.remove(*index);
@@ -269,7 +274,8 @@ impl Table {
         } else {
             row.continuations.clear();
         }
-        // In a row longer than the others, an empty last cell may hide a shift.
+        // Trim trailing empty cells only from rows of regular length. In a longer row, they may mean that cells have
+        // shifted.
         if row.cells.len() <= self.written_width && !self.is_reject_file {
             trim(&mut row, width);
         }

@@ -12,7 +12,8 @@ const EUROPEAN_POINT: [&str; 4] = ["London", "Dublin", "Malta", "Zurich"];
 /// Calling codes of countries that write the year first.
 const YEAR_FIRST: [&str; 7] = ["36", "46", "81", "82", "86", "370", "886"];
 
-/// Calling codes of countries that write dates with dots. A date with slashes is local only if its file is.
+/// Calling codes of countries that write dates with dots. A date with slashes is assumed to be in the local order only
+/// if the file's separator or decimal mark is also local.
 const DOTTED_DATES: [&str; 13] = ["7", "40", "41", "43", "47", "48", "49", "90", "358", "359", "380", "420", "421"];
 
 /// Sweden writes the year first, but also `3/4 2025`.
@@ -44,7 +45,7 @@ impl Locale {
         if is_continental || DECIMAL_COMMA.contains(&self.country.as_str()) { ',' } else { '.' }
     }
 
-    /// The order of a date written like `sample`; `None` if that notation is not used here.
+    /// The local order for a date formatted like `sample`; `None` if this locale does not use that format.
     fn date_order(&self, sample: &str) -> Option<DateOrder> {
         let country = self.country.as_str();
         if YEAR_FIRST.contains(&country) && date::parse(sample, DateOrder::YearFirst).is_some() {
@@ -60,7 +61,8 @@ impl Locale {
         }
     }
 
-    /// The order of a date in an unusual notation, if the file's separator and decimal mark are the country's.
+    /// The order to assume for a date in a format that is unusual locally, provided that the file's separator and
+    /// decimal mark match the site's country.
     fn date_order_of_file(&self, dialect: &Dialect) -> Option<DateOrder> {
         let country = self.country.as_str();
         // Spreadsheets in all of these countries separate with semicolons.
@@ -171,7 +173,7 @@ impl Dialect {
                 (mark, _) => Some((Notation::Decimal(mark), country)),
             };
         }
-        // `3/22/2025` says nothing about `3.4.2025`.
+        // Only dates with the same delimiter count as evidence: `3/22/2025` does not determine the order of `3.4.2025`.
         let is_proven = |order: &Notation| self.proven.contains(&(*order, date_delimiter(sample)));
         let proven: Vec<Notation> = possible.iter().copied().filter(is_proven).collect();
         let local = match proven[..] {
@@ -190,7 +192,8 @@ pub(crate) struct Evidence {
     candidates: Vec<(Notation, Option<u64>)>,
     /// The first cell whose value depends on the notation.
     ambiguous: Option<(u64, String)>,
-    /// The notations that are the only valid reading of some cell, with the delimiter of the first such date.
+    /// Each notation that is the only valid interpretation of at least one cell. For dates, it is paired with the
+    /// delimiter in the first such cell.
     proven: Vec<(Notation, Option<char>)>,
 }
 

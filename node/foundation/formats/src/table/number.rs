@@ -37,7 +37,8 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
     Some(canonical(&format!("{sign}{digits:0>1}{point}{fraction}")))
 }
 
-/// `None` unless the mantissa has every integer digit: `1.38E+10` was rounded by a spreadsheet.
+/// Expands scientific notation. `None` if the mantissa lacks some of the integer digits, as in `1.38E+10`, because a
+/// spreadsheet has rounded that value.
 fn scientific(mantissa: &str, exponent: i8) -> Option<String> {
     let decimals = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len());
     let decimals = decimals.checked_add_signed(-isize::from(exponent)).filter(|decimals| *decimals <= 15)?;
@@ -71,7 +72,8 @@ pub fn amount(text: &str, mark: char) -> Option<String> {
     parse(&format!("{sign}{}", &text[first - usize::from(is_fraction)..=last]), mark)
 }
 
-/// Makes a number with a decimal point mean the same in every locale: `1.234` becomes `1.2340`.
+/// Appends a zero after exactly three decimals, so that the point cannot be mistaken for a thousands separator: `1.234`
+/// becomes `1.2340`.
 pub fn canonical(number: &str) -> String {
     match number.split_once('.') {
         Some((_, fraction)) if fraction.len() == 3 => format!("{number}0"),

@@ -27,11 +27,12 @@ pub struct Field {
     pub format: CellFormat,
     /// Whether several columns may supply it.
     pub repeats: bool,
-    /// Whether text that looks like a formula guard or a spreadsheet error is kept, as passwords need.
+    /// Whether cells are kept as written even if they look like a formula guard or a spreadsheet error. Passwords need
+    /// this.
     pub is_verbatim: bool,
     /// Whether its columns are headed by dates, as in a roster. These headings are normalised like a date column.
     pub has_date_headings: bool,
-    /// Recognises further headings, given in the form of [`fold`].
+    /// A predicate that matches further headings, after they are normalised by [`fold`].
     pub pattern: Option<fn(&str) -> bool>,
 }
 
@@ -78,7 +79,7 @@ pub struct Schema {
     pub fields: Vec<Field>,
     /// Whether any other column becomes a field named after its heading, instead of being ignored.
     pub keeps_unknown: bool,
-    /// A rule that spans columns. `--map` overrides it.
+    /// Adjusts the matched fields where one column's meaning depends on others. `--map` overrides it.
     pub adjust: Option<Adjust>,
 }
 

@@ -14,7 +14,7 @@ use crate::table::{Error, Row, limits};
 
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// An open regular file, so that replacing it between two passes changes nothing.
+    /// A regular file. It is held open, so that every pass reads the same file even if the path is replaced.
     File(Arc<File>),
     Bytes(Arc<[u8]>),
 }
@@ -79,7 +79,8 @@ impl Seek for FileCursor {
     }
 }
 
-/// Prefixes a workbook's numeric cell, whose decimal mark is always a point. XML cannot contain it.
+/// A prefix that marks a numeric workbook cell, whose decimal mark is always a point. XML cannot contain this
+/// character, so it never occurs in cell text.
 pub(crate) const NUMERIC: char = '\u{1}';
 
 /// Rows in memory, each as one string with NUL between the cells.

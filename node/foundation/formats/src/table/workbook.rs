@@ -134,7 +134,7 @@ fn format_time(days: f64) -> String {
     text.strip_suffix(":00").unwrap_or(&text).to_owned()
 }
 
-/// Applies formats that make an integer an identifier, such as `00000`, `\+0` or `"C-"0000`.
+/// Applies a cell's number format if it displays an integer as an identifier, such as `00000`, `\+0` or `"C-"0000`.
 fn format_number(digits: &str, format: &str) -> String {
     let is_mask = !format.contains(['.', ',', ';', '[', '_', '*', '?', '@']) && format.ends_with(['0', '#']);
     if !is_mask || !digits.bytes().all(|byte| byte.is_ascii_digit()) {

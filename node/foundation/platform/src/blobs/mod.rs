@@ -20,8 +20,8 @@ pub use self::store::{BlobCheck, BlobStore};
 use crate::limits;
 use crate::peer_rpc::{BlobChunk, BlobsPresent, PeerRequest, send_request};
 
-/// How long after startup a node polls faster for missing blobs. A joining node only learns the site then, and soon
-/// receives calls.
+/// How long after startup a node polls faster for missing blobs. A joining node learns of the site only during this
+/// period, and receives calls soon afterwards.
 const STARTUP_PERIOD: Duration = Duration::from_secs(10);
 /// The poll interval during that period.
 const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,5 @@
-//! The blob directory: `aa/aabb…`, written once and verified when read.
+//! The on-disk blob store. Each file is named after its hash, in a subdirectory named after the first two hex digits.
+//! Files are written once, and verified on every read.
 
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};

@@ -14,7 +14,8 @@ use crate::toml_reader::{Located, Section};
 
 const AFTER_DAYS: u64 = 30;
 const RETAIN_DAYS: u64 = 7;
-/// Also the maximum: a failover of the backup writer takes up to four intervals, and must fit into the RPO of 60 s.
+/// The default and maximum interval between backups of the log. A failover of the backup writer takes up to four
+/// intervals, which must fit into the RPO of 60 s.
 const INTERVAL_S: u64 = 10;
 /// Alibaba OSS and Tencent COS, which refuse path-style requests.
 const VIRTUAL_HOST_DOMAINS: [&str; 2] = [".aliyuncs.com", ".myqcloud.com"];

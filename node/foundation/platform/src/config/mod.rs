@@ -123,7 +123,7 @@ pub struct ListenConfig {
     pub csta_tls: u16,
     /// RTP and RTCP ports of every service address.
     pub rtp: RangeInclusive<u16>,
-    /// Relays the RTP of plain calls in the kernel, if the daemon has the privileges.
+    /// Relays the RTP of plain calls in the kernel, if the daemon has the required privileges.
     pub rtp_in_kernel: bool,
 }
 
@@ -140,7 +140,7 @@ pub struct TlsFiles {
 pub struct LimitsConfig {
     /// SIP requests per second from one source address.
     pub per_source_rps: u32,
-    /// Sources that skip rate limits and bans, never authentication.
+    /// Sources that are exempt from rate limits and bans. They must still authenticate.
     pub trusted_sources: Vec<ipnet::IpNet>,
 }
 

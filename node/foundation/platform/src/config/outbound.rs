@@ -93,7 +93,7 @@ fn is_no_proxy_rule(rule: &str) -> bool {
         || DnsName::try_from(rule.trim_start_matches(['*', '.'])).is_ok()
 }
 
-/// The raw keys, which are validated once the server and login are known.
+/// The unvalidated TLS and OAuth keys of `[mail]`. They are validated once the server and login are known.
 pub(super) struct MailOptions {
     hostname: Text,
     ca_file: Text,

@@ -52,7 +52,7 @@ pub(super) fn read(mut section: Section<'_, '_>, dir: &Path) -> Result<Option<Po
     Ok(Some(config))
 }
 
-/// Errors do not quote the URL, which may have a password.
+/// Parses a PostgreSQL URL. Errors do not quote the URL, since it may contain a password.
 fn parse(raw: &Located<String>, has_ca: bool) -> Result<PostgresConfig, OperatorError> {
     let malformed = || {
         let next = "use a URL such as \"postgresql://USER@HOST:5432/DATABASE\"";

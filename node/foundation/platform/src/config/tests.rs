@@ -48,7 +48,7 @@ fn documented_node_file_has_the_default_values() {
     let documented = parse(&format!("[node]{example}"), &[]).expect("valid");
     let short = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
     assert_eq!(documented, parse(short, &[]).expect("valid"));
-    // The error for a variable that resembles no key lists all valid keys.
+    // Obtain the list of all valid keys from the error for an unrecognisable variable.
     let error = parse(short, &[("STROWGER__ZZZZZZZZ__QQQQQQQQ", "1")]).expect_err("unknown");
     let names = error.next.strip_prefix("valid keys: ").expect("all names");
     let example: toml::Table = format!("[node]{example}").parse().expect("TOML");

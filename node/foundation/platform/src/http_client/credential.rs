@@ -128,7 +128,8 @@ impl Credential {
         serde_json::from_slice(&plain).ok()
     }
 
-    /// Retries through a loss of quorum, because the previous refresh token may be spent.
+    /// Commits the tokens to the log. It keeps retrying during a loss of quorum, because the previous refresh token may
+    /// no longer be valid.
     async fn replicate(self, row: Extension, tokens: Tokens) {
         let plain = serde_json::to_vec(&tokens).expect("strings and numbers serialise");
         let command = Command::SecretSet {

@@ -13,7 +13,8 @@ use ureq::{Proxy, ProxyProtocol};
 
 use crate::egress::is_internal;
 
-/// A host that takes longer to resolve is left to the proxy.
+/// The timeout for checking whether a host is private. A host that takes longer to resolve is reached through the
+/// proxy.
 const DNS_TIMEOUT: Duration = Duration::from_secs(1);
 
 static INSTALLED: OnceLock<ProxySettings> = OnceLock::new();
@@ -25,7 +26,8 @@ pub struct ProxySettings {
     pub(crate) https: Option<Proxy>,
     /// Domains, addresses and networks that are reached directly.
     pub(crate) no_proxy: Vec<String>,
-    /// Set by the environment, perhaps for other programs, so private hosts are reached directly.
+    /// True if the settings come from environment variables. Those may be meant for other programs, so private hosts
+    /// then bypass the proxy.
     pub(crate) is_inherited: bool,
 }
 
@@ -35,7 +37,7 @@ pub fn install(configured: Option<ProxySettings>) {
     INSTALLED.get_or_init(|| configured.unwrap_or_else(environment));
 }
 
-/// The proxy for a `ws` or `wss` URL, which is that of `http` or `https`. Blocks.
+/// The proxy for a `ws` or `wss` URL, using the `http` or `https` setting respectively. May block on DNS.
 pub fn for_websocket(url: &str) -> Option<Proxy> {
     let uri = url.replacen("ws", "http", 1).parse().ok()?;
     select(&uri, &Config::builder().proxy(None).build())

@@ -45,7 +45,7 @@ const BACKING_OFF: &str = "backing off at the server's request";
 
 const BREAKER_OPEN: &str = "circuit breaker open after recent failures";
 
-/// The probe key if callers have entered only secure DTMF digits.
+/// The key used for probes if there is no recent key to repeat, because callers have entered only secure DTMF digits.
 const DUMMY_KEY: &str = "0";
 
 /// Cached results, by key.
@@ -152,7 +152,7 @@ impl CircuitBreaker {
     pub async fn probe(&self, deadline: Instant) -> Result<LookupResult, String> {
         let last = self.last_key.lock().clone();
         if last.is_empty() {
-            // A host that verifies secrets may not accept other queries.
+            // Use the sensitive query path, since a host that verifies secure digits may accept no other.
             return self.execute(deadline, self.source.query_sensitive(DUMMY_KEY, deadline)).await;
         }
         self.query(&last, deadline).await

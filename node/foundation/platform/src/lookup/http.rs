@@ -57,7 +57,7 @@ impl HttpLookup {
         }
     }
 
-    /// Authenticates with the site's `[[credential]]`, if any.
+    /// Authenticates requests with the `[[credential]]` from the site file, if there is one.
     pub fn with_credential(mut self, credential: Credential) -> Self {
         self.client.authenticate(credential);
         self

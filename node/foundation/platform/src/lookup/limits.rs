@@ -23,8 +23,8 @@ pub const LOOKUP_BACKOFF: Duration = Duration::from_secs(5);
 /// Maximum delay between probes.
 pub const LOOKUP_BACKOFF_MAX: Duration = Duration::from_secs(60);
 
-/// Consecutive rejected keys that raise an alarm, since the keys are then unlikely to be the cause. The breaker stays
-/// closed.
+/// An alarm is raised after this many consecutive rejected lookups, because by then the cause is unlikely to be the
+/// individual keys. The circuit breaker stays closed.
 pub const LOOKUP_REJECTIONS_MAX: u32 = 10;
 
 /// The longest Retry-After delay that is honoured.

@@ -1,4 +1,4 @@
-//! The S3 client. It blocks, and its errors omit the URL, which has the signature.
+//! A blocking S3 client. Its errors omit the request URL, because that contains the signature.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind};
@@ -37,7 +37,7 @@ pub struct S3 {
 impl S3 {
     pub(super) fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
         let mut action = self.bucket.put_object(Some(&self.credentials), name);
-        // Object Lock requires a checksum, and this is the one that older stores support too.
+        // Object Lock requires a checksum. Content-MD5 is used because older stores support it too.
         action.headers_mut().insert("content-md5", STANDARD.encode(Md5::digest(content)));
         self.request(Method::PUT, action, content, 0)?.check_success()
     }
@@ -71,8 +71,11 @@ impl S3 {
         }
     }
 
-    /// Deletes by version ID, since a plain DELETE only hides a versioned object, even a locked one.
-    /// It lists again until nothing is left, which covers long listings and false confirmations.
+    /// Deletes every version of an object by its version ID, since a plain DELETE only hides a versioned object, even a
+    /// locked one.
+    ///
+    /// The versions are listed again until none remain. This handles truncated listings, and detects stores that report
+    /// success without deleting.
     pub(super) fn delete(&self, name: &str) -> io::Result<()> {
         let mut previous = Vec::new();
         loop {
@@ -84,7 +87,7 @@ impl S3 {
             if !page.contains("</ListVersionsResult>") && !page.contains("<IsTruncated>") {
                 return Err(listing.error());
             }
-            // Markers come last, so that a locked version does not reappear.
+            // Delete markers are removed last, so that the object stays hidden if one of its versions is locked.
             let entries = elements(&page, "Version").chain(elements(&page, "DeleteMarker"));
             let matching = entries.filter(|entry| field(entry, "Key") == name);
             let versions: Vec<String> = matching.map(|entry| field(entry, "VersionId")).collect();
@@ -96,12 +99,14 @@ impl S3 {
             }
             for version in &versions {
                 let mut reply = self.delete_version(name, version)?;
-                // Even this ID needs `s3:DeleteObjectVersion`, which a bucket without versioning may not grant.
+                // Deleting the `null` version also needs `s3:DeleteObjectVersion`, which may not be granted on an
+                // unversioned bucket. Fall back to a plain DELETE.
                 if reply.is_refusal() && versions == [UNVERSIONED] {
                     reply = self.delete_version(name, "")?;
                 }
                 match reply.check_success() {
-                    // The listing has just verified the credentials.
+                    // The listing has just succeeded, so the credentials are valid and the refusal is specific to this
+                    // object.
                     Err(reason) if reply.is_refusal() && reason.kind() != ErrorKind::NotFound => {
                         return Err(io::Error::new(LOCKED, reason));
                     }
@@ -112,7 +117,7 @@ impl S3 {
         }
     }
 
-    /// For stores without ListObjectVersions, and keys that may not use it.
+    /// The fallback for stores that lack ListObjectVersions, and for access keys that are not permitted to use it.
     fn delete_unversioned(&self, name: &str, listing: &Reply) -> io::Result<()> {
         let reply = self.delete_version(name, "")?;
         reply.check_success().or_else(super::ignore_not_found)?;
@@ -177,7 +182,8 @@ impl Reply {
         matches!(self.response.status().as_u16(), 400 | 403..=405 | 409 | 501)
     }
 
-    /// A successful write has no body. A body with status 200 is an S3 error or a proxy's page.
+    /// Checks the response to a write, which has no body on success. Even with status 200, the body may be an S3 error
+    /// or a proxy's error page.
     fn check_success(&self) -> io::Result<()> {
         let text = self.text().to_lowercase();
         if !self.response.status().is_success() || text.contains("<error>") || text.contains("<html") {
@@ -212,7 +218,8 @@ impl Reply {
     }
 }
 
-/// The content of each element `name`. Below the root, S3 documents have no attributes or recursion.
+/// The content of each XML element called `name`. String matching is enough, because below the root, S3 responses have
+/// no attributes and no element nested in one of the same name.
 fn elements<'x>(mut xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> {
     let (start, end) = (format!("<{name}>"), format!("</{name}>"));
     std::iter::from_fn(move || {

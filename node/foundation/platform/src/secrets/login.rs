@@ -37,7 +37,7 @@ impl Vault {
         seal_with(&self.seal, PENDING_LOGIN, plain)
     }
 
-    /// Opens what [`Self::seal_login`] returned on any node.
+    /// Decrypts a value sealed by [`Self::seal_login`] on any node of the cluster.
     pub fn open_login(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         open_with(&self.seal, PENDING_LOGIN, sealed)
     }

@@ -335,7 +335,7 @@ fn formats_amounts_as_decimals() {
 #[test]
 fn daily_limits_reset_at_local_midnight() {
     let site = site("timezone = \"Europe/Berlin\"", "", "").expect("valid");
-    // 2026-07-01T21:59:59Z and a second later; then the same in winter, an hour later.
+    // Local midnight in Berlin, in summer (one second after 2026-07-01T21:59:59Z) and in winter (an hour later in UTC).
     for midnight in [1_782_943_200_000, 1_798_758_000_000] {
         let days = [midnight - 1_000, midnight].map(|at| site.tariff.periods(TimeMs(at)).day);
         assert_eq!(days[0] + 1, days[1], "{midnight}");

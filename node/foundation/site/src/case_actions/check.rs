@@ -46,7 +46,8 @@ impl ActionCheck<'_> {
         value_error(format!("action {}: {what}", self.action.name), next, self.location)
     }
 
-    /// Checks a name that has no section of its own.
+    /// Checks that `name` is one of `known`. Used for names that no site file section declares, such as steps and
+    /// fields.
     fn check_known<'k>(
         &self,
         what: &str,

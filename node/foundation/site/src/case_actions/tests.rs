@@ -20,7 +20,8 @@ steps = [{title = "A", due = "1 day"}, {title = "B"}]
 fields = [{name = "paid", form = "yes"}]
 "#;
 
-/// One test case per line: actions (named by position), then a substring of the expected error, or `valid`.
+/// One test case per line, as `actions => expected`. Actions are separated by `|` and named `a0`, `a1` and so on.
+/// `expected` is a substring of the error, or `valid`.
 const CASES: &str = r#"
 on="step", when={step="A"}, step="B" => valid
 on="overdue", state="waiting" | on="waiting", assign="queue:main" => valid

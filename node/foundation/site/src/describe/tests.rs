@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::super::{read, read_collecting_errors};
 use super::*;
 
-/// The output of `strowger site new`; see its tests.
+/// The site file that `strowger site new` generates; see that command's tests.
 const SMALL_COMPANY: &str = include_str!("../../../../../docs/small-company.toml");
 
 fn topic<'r>(report: &'r SiteReport, title: &str) -> &'r [String] {

@@ -153,7 +153,7 @@ fn update(table: &mut dyn TableLike, key: &str, value: &Json) {
     *item = Item::Value(new);
 }
 
-/// Carries the line breaks and comments of a multi-line array over, by position.
+/// Copies the line breaks and comments of a multi-line array to its replacement, matching items by position.
 fn preserve_layout(old: &toml_edit::Array, new: &mut toml_edit::Array) {
     if !old.to_string().contains('\n') {
         return;

@@ -56,7 +56,8 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
     }
 }
 
-/// One name for each table of a section that allows unnamed objects: its own if that is unique, or else `#POSITION`.
+/// Names each table of a section in which names are optional. A table keeps its own name if that is unique, and is
+/// otherwise named `#POSITION`.
 pub(super) fn unique_names(section: &Section, entries: &[Values]) -> Vec<String> {
     let mut taken = BTreeSet::from([String::new()]);
     let unique = entries.iter().enumerate().map(|(index, values)| {
@@ -66,7 +67,7 @@ pub(super) fn unique_names(section: &Section, entries: &[Values]) -> Vec<String>
     unique.collect()
 }
 
-/// Names a new table.
+/// Sets the keys that identify a new table, based on the object's `name`.
 pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Site) {
     let mut set = |key: &str, text: &str| document::set(table, key, &text.into());
     match (section.name, name.split_once(':')) {
@@ -89,8 +90,8 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
     }
 }
 
-/// Splits table `index`, which defines `names`, around one member, and returns the index of that member's table.
-/// The order is kept, because the `linear` ring strategy depends on it.
+/// Splits table `index`, which defines all of `names`, so that `names[member]` gets its own table, and returns that
+/// table's index. The order of the objects is preserved, because the `linear` ring strategy depends on it.
 pub(super) fn split(
     section: &Section,
     tables: &mut ArrayOfTables,

@@ -19,8 +19,8 @@ use strowger_state::State;
 use self::scope::Scope;
 use super::{Draft, Files, Objects, Values, document, object_names, schema, strings};
 
-/// The sections delegated to supervisors, each with the keys that any supervisor may set, and those that need an
-/// unscoped token because they affect other queues.
+/// The sections that supervisors may edit, as `(section, keys that any supervisor may set, keys that require an
+/// unscoped token)`. The latter keys affect other queues.
 const DELEGATED: [(&str, &str, &str); 12] = [
     (
         "campaign",
@@ -68,17 +68,20 @@ pub struct Editor {
     pub client: Option<ClientName>,
     /// The token is that client's administrator.
     pub is_client_admin: bool,
-    /// Extensions with a registered or provisioned phone, which are not spare.
+    /// Extensions with a registered or provisioned phone. These are in use, so a supervisor cannot assign them to an
+    /// agent.
     pub registered: BTreeSet<Extension>,
-    /// Extensions with stored voicemail, which outlives its mailbox.
+    /// Extensions with stored voicemail messages, which remain even after the mailbox is deleted.
     pub with_voicemail: BTreeSet<Extension>,
-    /// Extensions with a message, even a retained one, that arrived while they had no agent.
+    /// Extensions that received a voicemail message while no agent was assigned to them. Deleted messages that are
+    /// still retained also count.
     pub with_private_voicemail: BTreeSet<Extension>,
     /// Extensions that are forwarded to an external number.
     pub forwarded_externally: BTreeSet<Extension>,
     /// Agents that have a login.
     pub logins: BTreeSet<AgentId>,
-    /// Ownership history is recorded, so a reused campaign name cannot expose its predecessor's leads.
+    /// Whether the cluster records ownership history, which prevents a reused campaign name from exposing the earlier
+    /// campaign's leads.
     pub has_ownership_history: bool,
 }
 
@@ -124,7 +127,8 @@ impl Editor {
     /// Applies edits to a draft.
     ///
     /// # Errors
-    /// An invalid edit, or [`code::FORBIDDEN`] with a predicate such as "may not change queue sales".
+    /// Fails if an edit is invalid. A forbidden edit returns [`code::FORBIDDEN`] with a message such as "may not change
+    /// queue sales".
     pub fn edit(&self, draft: &mut Draft, edits: &[SiteEdit], uploads: &Files) -> Result<(), OperatorError> {
         if self.is_admin {
             return edits.iter().try_for_each(|edit| {
@@ -169,14 +173,15 @@ impl Editor {
         self.check_diff(&scope, &earlier)
     }
 
-    /// Outcomes are offered in every queue, so they need an unscoped token. They are not in [`DELEGATED`], because
-    /// a client administrator's are compared by position.
+    /// Whether `section` is `outcome` and the editor may manage all outcomes. They are offered in every queue, so this
+    /// requires an unscoped token. The section is not in [`DELEGATED`], because a client administrator's changes to it
+    /// are compared by position rather than by name.
     fn manages_outcomes(&self, section: &str) -> bool {
         section == "outcome" && self.queues.is_none()
     }
 
     fn may_set(&self, section: &str, key: &str) -> bool {
-        // A client does not define the service level that its contract is measured by.
+        // A client must not change the service level settings by which its own contract is measured.
         if self.client.is_some() && (key.starts_with("sl_") || key == "short_abandon_s") {
             return false;
         }
@@ -189,8 +194,8 @@ impl Editor {
             })
     }
 
-    /// Checks an edit before it is applied: a no-op edit has no diff, so its success would confirm a guessed hidden
-    /// value.
+    /// Authorises an edit before it is applied. Checking only the diff would let a user guess a hidden value: setting a
+    /// key to its current value produces no diff, and would succeed.
     fn check_request(&self, scope: &Scope<'_>, edit: &SiteEdit) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         if !is_delegated(section.name) && !self.manages_outcomes(section.name) {

@@ -25,7 +25,7 @@ pub(crate) struct Section {
 
 pub(super) struct Key {
     pub(super) name: &'static str,
-    /// The type, as the reference shows it.
+    /// The key's type, as shown in the configuration reference.
     pub(super) kind: String,
     pub(super) default: Option<String>,
     /// Keys that cannot be set together with this one.
@@ -65,7 +65,7 @@ impl Section {
         Self { name: header.trim_matches(['[', ']']), is_list: header.starts_with("[["), keys: keys.collect() }
     }
 
-    /// The keys that name an object; a new object gets the first.
+    /// The keys that identify an object. A new object's name is written to the first one.
     pub(super) fn identity_keys(&self) -> &'static [&'static str] {
         match self.name {
             _ if !self.is_list => &[],

@@ -1,4 +1,5 @@
-//! Extensions and voicemail boxes defined outside the text: in a table that it references, or by an import.
+//! Extensions and voicemail boxes that are not defined in the site file itself, but in a CSV table that it references
+//! or by an import.
 
 use strowger_formats::table::pbx::User;
 use strowger_model::ids::Extension;
@@ -40,7 +41,8 @@ impl Draft {
         })
     }
 
-    /// Moves a row, if there is one, into the text. The password is stored separately and stays valid.
+    /// If the extension is defined by a table row or an import, moves its definition into the site file. The password
+    /// is stored separately and stays valid.
     pub(super) fn detach_row(&mut self, number: &str) -> Result<(), OperatorError> {
         let Some(row) = self.rows()?.into_iter().find(|row| row.number == number) else {
             return Ok(());

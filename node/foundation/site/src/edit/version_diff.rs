@@ -1,5 +1,5 @@
-//! The diff of two stored versions, key by key as they were written. Unlike [`crate::diff`], which compares
-//! validated sites, it can be limited to what a supervisor may read.
+//! Diffs the source text of two stored site versions, key by key. Unlike [`crate::diff`], which compares validated
+//! sites, this diff can be limited to the settings that a supervisor may read.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +14,14 @@ const LINES_MAX: usize = 400;
 const VALUE_CHARS_MAX: usize = 1_000;
 const HIDDEN: &str = "***";
 
-/// The part of a version that an editor may read.
+/// The settings of a site version that a given user may read.
 #[derive(Debug, Default)]
 pub struct Settings {
     pub(super) sections: BTreeMap<String, Objects>,
     pub(super) files: BTreeMap<String, BlobId>,
 }
 
-/// Lines `+ …`, `- …` and `~ …`, with secrets hidden.
+/// Returns diff lines prefixed with `+` (added), `-` (removed) or `~` (changed), with secrets redacted.
 pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
     let (mut lines, empty) = (Vec::new(), Objects::new());
     for (section, old, new) in differences(&old.sections, &new.sections) {
@@ -47,7 +47,8 @@ pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
     lines
 }
 
-/// For a list of tables, such as the steps of a flow, only the differing items are shown.
+/// Appends the diff lines for one key. For a list of tables, such as the steps of a flow, only the items that differ
+/// are shown.
 fn diff_value(lines: &mut Vec<String>, prefix: &str, key: &str, values: (Option<&Value>, Option<&Value>)) {
     match values {
         (Some(Value::Array(old)), Some(Value::Array(new))) if old.iter().any(Value::is_object) => {
@@ -74,7 +75,7 @@ fn summary(values: &Values) -> String {
     format!(": {}", format_pairs(values.iter(), false))
 }
 
-/// Hides `is` in a secure DTMF step, where it holds the expected input.
+/// Formats entries as `key=value` pairs. In a secure DTMF step, the `is` key holds the expected input and is redacted.
 fn format_pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: bool) -> String {
     let pairs = entries.map(|(key, value)| match key.as_str() {
         "is" if is_secure => format!("{key}={HIDDEN}"),
@@ -83,7 +84,8 @@ fn format_pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_s
     pairs.collect::<Vec<_>>().join(", ")
 }
 
-/// `request` and `parameters` count as secret because gateways and bots take API keys there.
+/// Whether a key's value must be redacted. This includes `request` and `parameters`, which may hold API keys for
+/// gateways and bots.
 pub(super) fn is_secret_key(key: &str) -> bool {
     matches!(key, "pin" | "request" | "parameters") || key.ends_with("_pin")
 }

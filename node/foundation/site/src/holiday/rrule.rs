@@ -7,7 +7,7 @@ use strowger_formats::table::{Error, cell};
 
 const WEEKDAYS: [&str; 7] = ["MO", "TU", "WE", "TH", "FR", "SA", "SU"];
 
-/// Negative days, ordinals and positions count from the end. An empty set matches everything.
+/// A parsed yearly RRULE. Negative days, ordinals and positions count from the end. An empty set matches everything.
 #[derive(Default)]
 pub(super) struct Rule {
     start: Date,
@@ -16,7 +16,7 @@ pub(super) struct Rule {
     until: Date,
     months: BTreeSet<i8>,
     days: BTreeSet<i8>,
-    /// The ordinal within the month (0 for any), and the days since Monday.
+    /// BYDAY entries, as the occurrence within the month (0 for any) and the weekday (0 for Monday).
     weekdays: BTreeSet<(i8, i8)>,
     positions: BTreeSet<i8>,
 }
@@ -66,7 +66,8 @@ impl Rule {
         Some(())
     }
 
-    /// The occurrences after the start, which counts as the first, through the year `horizon`.
+    /// The occurrences after the start date, up to and including the year `horizon`. The start date itself counts
+    /// towards COUNT.
     pub(super) fn occurrences(&self, horizon: i16) -> impl Iterator<Item = Date> {
         let years = (self.start.year()..=horizon).step_by(self.interval);
         let dates = years.flat_map(move |year| self.in_year(year)).filter(move |date| *date > self.start);

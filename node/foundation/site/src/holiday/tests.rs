@@ -1,11 +1,12 @@
-//! Holiday dates from the site file and from calendars.
+//! Tests for holiday dates from the site file and from iCalendar files.
 
 use std::collections::BTreeMap;
 
 use super::*;
 use crate::hours::format_holidays;
 
-/// A calendar whose event starts with these space-separated properties on line 3. `~` is a fold.
+/// Builds a calendar with one event from these space-separated properties, which start on line 3. `~` inserts a line
+/// fold.
 fn calendar(event: &str) -> Vec<u8> {
     let text = format!("BEGIN:VCALENDAR BEGIN:VEVENT {event} END:VEVENT END:VCALENDAR ");
     text.replace(' ', "\r\n").replace('~', "\r\n ").into_bytes()

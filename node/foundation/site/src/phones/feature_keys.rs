@@ -4,8 +4,8 @@ use strowger_model::ids::HoursName;
 use strowger_model::pbx::blf::BlfToggle;
 use strowger_model::site::{Site, Target};
 
-/// Parses a target such as `parking:701` or `dnd:1001`, which is stored as the number to dial. `None` for other kinds
-/// of target; an error if it does not exist.
+/// Parses a BLF target such as `parking:701` or `dnd:1001` into the number to dial. Returns `None` for other kinds of
+/// target, and an error if the target does not exist.
 pub(crate) fn parse(site: &Site, text: &str) -> Option<Result<Target, String>> {
     let (kind, name) = text.split_once(':')?;
     let number = match kind {

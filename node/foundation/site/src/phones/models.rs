@@ -63,7 +63,7 @@ impl PhoneVendor {
 pub struct Model {
     /// The name used in commands.
     pub name: &'static str,
-    /// The phones that it covers.
+    /// Human-readable list of the phones that this model covers.
     pub phones: &'static str,
     pub vendor: PhoneVendor,
     /// Maximum number of SIP accounts.
@@ -92,7 +92,8 @@ const fn model(
 
 use PhoneVendor::{Fanvil, Grandstream, Poly, Snom, Yealink};
 
-/// The built-in models. A family uses its largest key count, since phones ignore keys they do not have.
+/// The built-in models. Each family declares the key count of its largest phone, since phones ignore settings for keys
+/// that they do not have.
 #[rustfmt::skip]
 pub static MODELS: &[Model] = &[
     model("yealink-t2x", "Yealink T21 to T29", Yealink, (6, 27), YEALINK),

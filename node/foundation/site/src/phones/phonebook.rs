@@ -1,4 +1,5 @@
-//! The company phonebook: named extensions and shared contacts. A phone gets only those of its lines' clients.
+//! The company phonebook: named extensions and shared contacts. A phone receives only the entries that belong to the
+//! same client as one of its lines.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -48,7 +49,8 @@ impl Phonebook {
 /// The MAC address in a phonebook path: `MAC/phonebook.xml`, or Poly's `MAC-directory.xml`.
 pub fn mac_from_path(path: &str) -> Option<Mac> {
     let stem = path.strip_suffix("-directory.xml").or_else(|| path.strip_suffix(FILE_NAME)?.strip_suffix('/'))?;
-    // Every Poly phone also requests the global directory, which must not count as MAC address guessing.
+    // Every Poly phone also requests the global directory under the all-zero MAC address, which must not be counted as
+    // MAC address guessing.
     stem.rsplit('/').next()?.parse().ok().filter(|mac| *mac != Mac([0; 6]))
 }
 
@@ -101,7 +103,7 @@ fn entries(site: &Site, phone: &PhoneSpec) -> Option<Vec<PhonebookEntry>> {
     })
 }
 
-/// The client, name and number of every entry, contacts first. An extension without a name takes its agent's.
+/// The client, name and number of every entry, contacts first. An unnamed extension is listed under its agent's name.
 fn all_entries(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)> {
     let agents: BTreeMap<_, _> =
         site.agents.values().filter_map(|agent| agent.extension.as_ref().zip(agent.name.as_deref())).collect();

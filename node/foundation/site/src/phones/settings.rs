@@ -23,13 +23,13 @@ pub struct Settings {
     pub model: String,
     /// One line per extension.
     pub lines: Vec<Line>,
-    /// The numbers of the model's unused lines, where the phone may still have an account that was since removed.
+    /// The line numbers that this phone does not use. The phone may still have a removed account configured on them.
     #[serde(rename = "spare")]
     pub unused_lines: Vec<usize>,
     /// The SIP authentication user for all lines.
     pub login: String,
-    /// The SIP password; absent if the phone already has it. A template that renders it regardless must fail, or the
-    /// phone would lose its password.
+    /// The SIP password; `None` if the phone already has it. In that case, a template that outputs it unconditionally
+    /// must fail, or the phone's password would be erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
     /// The service addresses, primary first.
@@ -198,7 +198,7 @@ pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
 }
 
 /// The number and label of a BLF target. A queue, ring group, menu, flow or mailbox uses the first number that routes
-/// to it. An extension's mailbox needs no number: its key dials voicemail retrieval.
+/// to it. If no number routes to an extension's mailbox, the key dials the voicemail retrieval code instead.
 pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
     match target {
         Target::Extension(extension) => {

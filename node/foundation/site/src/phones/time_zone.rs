@@ -171,9 +171,9 @@ mod tests {
             ("Australia/Lord_Howe", "+10:30", Some((1_800, transition(10, 1, 0, 2), transition(4, 1, 0, 2)))),
             // Negative DST.
             ("Europe/Dublin", "0", Some((3_600, transition(3, 5, 0, 1), transition(10, 5, 0, 2)))),
-            // Thursday at 26:00.
+            // DST starts on Thursday at 26:00, which is Friday at 02:00.
             ("Asia/Jerusalem", "+2", Some((3_600, transition(3, 4, 5, 2), transition(10, 5, 0, 2)))),
-            // An hour before Sunday begins.
+            // DST starts on Sunday at -01:00, which is Saturday at 23:00.
             ("America/Nuuk", "-2", Some((3_600, transition(3, 5, 6, 23), transition(10, 5, 0, 0)))),
         ] {
             let zone = Zone::from_name(name);

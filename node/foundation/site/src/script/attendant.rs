@@ -10,12 +10,12 @@ use crate::keys::{ExtensionKey, SiteKey};
 use crate::read::{Part, SiteReader, invalid_value, value_error};
 use crate::{display, range};
 
-/// Longer names would take too long to spell out.
+/// Maximum length of a dial-by-name entry; longer names would take too long to spell out.
 const DIRECTORY_NAME_MAX: usize = 64;
 
 const VARIABLE_TARGET_LEVEL: u32 = 3;
 
-/// The same keys for menus and flows.
+/// Declares the auto attendant keys, which are the same for menus and flows.
 macro_rules! attendant_keys {
     ($spec:ty, $direct_dial:ident, $digit_timeout:ident, $language:ident) => {
         pub(super) const $direct_dial: SiteKey<$spec> = SiteKey::<$spec>::flag(
@@ -128,7 +128,8 @@ impl SiteReader<'_> {
         let suffix = template.rsplit('}').next().unwrap_or_default();
         let candidates = match prefix.split_once(':') {
             Some(("extension" | "mailbox", _)) => Vec::new(),
-            // These belong to no client, and may route to an external number or bypass a PIN.
+            // Ring groups, menus and flows belong to no client, and may route to an external number or bypass a PIN, so
+            // caller input must not be able to select an arbitrary one.
             Some(("ring_group" | "menu" | "flow", "")) => {
                 return invalid("limit the choice with a fixed prefix, as in \"menu:main-{lang}\"");
             }

@@ -19,7 +19,8 @@ impl Manager {
         response.done("Channel Hungup")
     }
 
-    /// Redirects an unconnected caller. A connected channel is blind-transferred by its peer.
+    /// Handles `Redirect`. A caller who is not yet connected is redirected directly; for a bridged channel, the other
+    /// party performs a blind transfer.
     pub(super) async fn redirect(&self, request: &Request, response: &mut Response) -> Outcome {
         reject_unsupported(request, &["ExtraChannel"])?;
         let calls = self.session.calls();
@@ -48,7 +49,7 @@ impl Manager {
             call: channel.call.id.to_string(),
             digits: digit.chars().take(1).collect(),
             leg: Some(channel.leg.id.to_string()),
-            // Asterisk's minimum, and our maximum.
+            // Clamp between Asterisk's minimum DTMF duration and our maximum.
             duration_ms: duration.map(|ms| ms.clamp(100, 2_000)),
             receive: request.get("Receive").and_then(parse_bool) == Some(true),
         };
@@ -56,7 +57,8 @@ impl Manager {
         response.done("DTMF successfully queued")
     }
 
-    /// Pauses both directions, whatever the `Direction`. Unmuting never starts a recording.
+    /// Handles `MixMonitorMute` by pausing or resuming the recording in both directions, ignoring `Direction`. Unmuting
+    /// never starts a new recording.
     pub(super) async fn mute_recording(&self, request: &Request, response: &mut Response) -> Outcome {
         let on = parse_bool(request.get("State").ok_or("No state specified")?) == Some(false);
         let calls = self.session.calls();

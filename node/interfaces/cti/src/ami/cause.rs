@@ -8,7 +8,7 @@ use super::message::Message;
 /// Asterisk sets no cause on a caller who leaves a queue before an agent answers.
 pub(super) const UNDEFINED: u16 = 0;
 
-/// The cause of a channel that has ended. The status is 200 unless its INVITE failed.
+/// The hangup cause of a channel that has ended. Its SIP status is 200 unless the channel's INVITE failed.
 pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
     let leg_cause = channel.cleared_with().or(channel.leg.ended).unwrap_or(Cause::NORMAL);
     let is_up = channel.state == ChannelState::Up;
@@ -37,7 +37,8 @@ pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
     Cause { status, q850 }
 }
 
-/// The mapping of `res_pjsip`. A cause that did not come from the status, such as a `Reason` header's, is kept.
+/// Maps a SIP status to a Q.850 cause as Asterisk's `res_pjsip` does. An explicit cause, such as one from a `Reason`
+/// header, is preserved.
 fn from_sip(cause: Cause, is_up: bool) -> u16 {
     // The core records a BYE just after the answer as a cancellation. For Asterisk it is a normal hangup.
     if is_up && cause == Cause::CANCELLED {

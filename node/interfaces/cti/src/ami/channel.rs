@@ -1,4 +1,4 @@
-//! A leg as an Asterisk channel, and a conversation as a bridge.
+//! Presents call legs as Asterisk channels, and connected calls as Asterisk bridges.
 
 use strowger_model::call::data::Variables;
 use strowger_model::call::{Cause, DesiredLegState, LegRole, LegRow};
@@ -18,7 +18,8 @@ pub(super) const RECORDING: &str = "MIXMONITOR_FILENAME";
 pub(super) const ACCOUNT_CODE: &str = "CDR(accountcode)";
 pub(crate) const CHANNEL_ID: &str = "CHANNEL(uniqueid)";
 
-/// Asterisk's default. Here a language belongs to a queue or IVR, not to a channel.
+/// The language reported for every channel. It is Asterisk's default, since we set languages per queue or IVR rather
+/// than per channel.
 pub(super) const LANGUAGE: &str = "en";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub(super) struct Channel<'c> {
     pub(super) exten: &'c str,
     /// Overrides the endpoint's context.
     pub(super) dial_context: Option<&'static str>,
-    /// False hides the connected line, for an event that precedes the dial.
+    /// If false, the connected line is omitted, as in events that are sent before dialling.
     pub(super) is_connected: bool,
 }
 
@@ -214,7 +215,7 @@ impl<'c> Channel<'c> {
         candidates.find(|other| other.leg.id != self.leg.id && other.state != ChannelState::Ringing)
     }
 
-    /// The connected line.
+    /// The other party, which is reported as this channel's connected line.
     pub(super) fn peer(self) -> Option<Self> {
         let is_first = self.call.legs.first().is_some_and(|first| first.id == self.leg.id);
         if !is_first {

@@ -31,7 +31,8 @@ impl Dialplan {
             true => "macro-dial-one",
             false => "macro-dialout-trunk",
         };
-        // FreePBX originates through a Local channel. The dialled channel stands in for it.
+        // FreePBX originates calls through a Local channel. If there is no calling channel, report the dialled channel
+        // in its place.
         Some(Channel { dial_context: Some(context), ..caller.unwrap_or(dialled) })
     }
 }

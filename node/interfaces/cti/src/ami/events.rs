@@ -1,4 +1,4 @@
-//! Serialised events, shared by the sessions of an audience.
+//! Serialised AMI events, shared by all sessions with the same role and scope.
 
 use strowger_model::ids::CallId;
 
@@ -84,7 +84,8 @@ impl Events {
         message
     }
 
-    /// Clients read the outcome from the channel's state, so the result must follow its Newstate or Hangup.
+    /// Marks where the call's Originate result goes in the event stream. It must follow the channel's Newstate or
+    /// Hangup, because clients infer the outcome from the channel's state.
     pub(super) fn place_originate_result(&mut self, call: CallId) {
         if let Some(position) = self.results.iter().position(|(_, id)| *id == call) {
             let (index, _) = self.results.swap_remove(position);
@@ -96,7 +97,8 @@ impl Events {
         self.new_calls.push(call);
     }
 
-    /// Separates the following events from the call's first Newchannel.
+    /// If the call has just started, inserts a [`crate::limits::SETUP_GAP`] delay between its first Newchannel and the
+    /// events that follow.
     pub(super) fn end_setup(&mut self, call: CallId) {
         if self.new_calls.contains(&call) {
             self.new_calls.clear();

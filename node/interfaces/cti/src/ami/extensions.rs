@@ -178,7 +178,7 @@ fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Bindin
     }
 }
 
-/// `Status`, `StatusText` and `DeviceState`.
+/// Maps a presence to the values of the `Status`, `StatusText` and `DeviceState` headers.
 fn status_fields(presence: Presence) -> (i8, &'static str, &'static str) {
     match presence {
         Presence::Idle => (0, "Idle", "Not in use"),

@@ -6,7 +6,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::message::parse_bool;
 
-/// Filters per session. Each one scans every event.
+/// Maximum filters per session, since each is matched against every event.
 const FILTERS_MAX: usize = 32;
 /// Size limit for a compiled pattern, and separately for its DFA cache.
 const PATTERN_BYTES: usize = 128 * 1_024;
@@ -40,7 +40,7 @@ impl Class {
     }
 }
 
-/// A session's selection. The default passes everything.
+/// A session's event filters. By default, all events pass.
 #[derive(Default)]
 pub struct Filters {
     muted: u32,
@@ -50,7 +50,8 @@ pub struct Filters {
     source: Arc<str>,
 }
 
-/// Equal for sessions that get the same events.
+/// Cache key for a session's filters: the muted classes and the patterns. Sessions with equal keys receive the same
+/// events.
 pub(super) type Selection = (u32, Arc<str>);
 
 impl Filters {
@@ -77,7 +78,8 @@ impl Filters {
         Ok(())
     }
 
-    /// Sets the classes from a boolean, a number or a list. Returns whether any is on.
+    /// Sets the enabled event classes from a boolean, a bit mask or a list of names. Returns whether any class is
+    /// enabled.
     pub(super) fn set_mask(&mut self, mask: &str) -> bool {
         let is_listed = |class: &Class| {
             mask.split(',')

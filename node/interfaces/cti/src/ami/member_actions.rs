@@ -120,13 +120,14 @@ impl Manager {
         Ok(queue.map(|queue| (agent, Some(queue.to_string()))))
     }
 
-    /// If several agents share a phone, prefers the one signed in, then the one matching `MemberName`.
+    /// Finds the agent for an AMI interface. If several agents share a phone, prefers the one who is signed in, then
+    /// the one matching `MemberName`.
     fn find_agent(&self, interface: &str, request: &Request) -> Outcome<Option<Arc<Agent>>> {
         let mut agents = self.session.agents();
         let is_labelled = |agent: &Agent| {
             agent.memberships.values().any(|member| member.labels.interface.as_deref() == Some(interface))
         };
-        // A label is free text, so it never takes precedence over an extension.
+        // The interface label given in QueueAdd is free text, so it is used only if no agent's extension or ID matches.
         match agents.iter().any(|agent| matches_interface(agent, interface)) {
             true => agents.retain(|agent| matches_interface(agent, interface)),
             false => agents.retain(|agent| is_labelled(agent)),

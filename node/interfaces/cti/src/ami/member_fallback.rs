@@ -1,4 +1,5 @@
-//! Member actions during an upgrade. Feature level 2 has no per-queue state, so they affect all of an agent's queues.
+//! Fallback for queue member actions while the cluster is still at feature level 2. That level has no per-queue member
+//! state, so pausing or signing out affects all of an agent's queues.
 
 use strowger_api::{Action, NewTemporaryAssignment};
 use strowger_model::ids::QueueName;
@@ -8,7 +9,7 @@ use super::Manager;
 use super::response::Outcome;
 use crate::view::Agent;
 
-/// Longer than any shift.
+/// Duration of the temporary queue assignment that QueueAdd creates, chosen to outlast any shift.
 const TEMPORARY_ASSIGNMENT_S: u64 = 24 * 3_600;
 
 impl Manager {

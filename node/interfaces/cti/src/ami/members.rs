@@ -59,7 +59,8 @@ impl<'a> Member<'a> {
         })
     }
 
-    /// List items and events use different header names for the member name and interface.
+    /// Adds the member's headers. The caller supplies the header names for the member name and interface, which differ
+    /// between list items and events.
     pub(super) fn put(&self, message: &mut Message<'_>, [name, interface]: [&str; 2]) {
         message
             .put("Queue", self.queue)
@@ -125,7 +126,7 @@ pub(super) fn status_events(change: &Change<Agent>, events: &mut Events) {
     }
 }
 
-/// `MemberName` and `Interface`.
+/// The values of the `MemberName` and `Interface` headers.
 pub(super) fn member_names(labels: &MemberLabels, name: &str, endpoint: &str) -> (String, String) {
     let interface = labels.interface.clone().unwrap_or_else(|| format!("PJSIP/{endpoint}"));
     let default = if name.is_empty() { interface.as_str() } else { name };

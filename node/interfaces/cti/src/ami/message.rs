@@ -5,7 +5,7 @@ use std::io;
 
 use bytes::{Buf, BytesMut};
 
-/// A longer request closes the connection.
+/// Maximum request size. A longer request closes the connection.
 pub const REQUEST_BYTES: usize = 16 * 1_024;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -41,10 +41,10 @@ use crate::connection::Connection;
 use crate::session::Session;
 
 const VERSION: &str = "11.0.0";
-/// Capped because every list item repeats the id.
+/// Maximum `ActionID` length, since the ID is repeated in every item of a list response.
 const ACTION_ID_BYTES: usize = 256;
 
-/// For `ListCommands`.
+/// The action names and synopses that `ListCommands` returns.
 const ACTIONS: &[(&str, &str)] = &[
     ("Agents", "List agent pool channels"),
     ("Atxfer", "Start an attended transfer"),
@@ -151,7 +151,7 @@ async fn run_session(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<(
     }
 }
 
-/// `None` at the end of the stream. Cancel-safe.
+/// Reads the next request; `None` at the end of the stream. Cancel-safe.
 async fn next_request(connection: &mut Connection, input: &mut BytesMut) -> io::Result<Option<Request>> {
     loop {
         let request = decode(input)?;
@@ -198,7 +198,8 @@ impl Manager {
             "queuepause" => self.queue_pause(request, response).await,
             "queuepenalty" => self.queue_penalty(request, response).await,
             "queuereset" => self.queue_reset(request, response).await,
-            // Our agents are queue members; none waits on a channel as in Asterisk's agent pool.
+            // The list is always empty: our agents are queue members, and never wait on an open channel as in
+            // Asterisk's agent pool.
             "agents" => {
                 response.start_list("Agents will follow");
                 response.end_list("AgentsComplete")

@@ -1,4 +1,5 @@
-//! Originate: click-to-dial, a customer-first call or call monitoring. Its result is known once `Channel` stops ringing.
+//! The Originate action, which starts a click-to-dial call, a customer-first call or call monitoring. Its result is
+//! reported once the party in the `Channel` header stops ringing.
 
 mod dial_string;
 mod hints;
@@ -41,7 +42,7 @@ pub(super) struct Originate {
     response: Response,
 }
 
-/// The `Reason` of an OriginateResponse: Asterisk's control frame types.
+/// The `Reason` header of an OriginateResponse. The values are Asterisk's control frame types.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reason {
     Failed = 0,
@@ -74,7 +75,7 @@ impl Manager {
         Ok(())
     }
 
-    /// Returns the id of the new call.
+    /// Places the call and returns its ID.
     async fn dial(&self, request: &Request, channel: &str, timeout_ms: Option<u64>) -> Outcome<String> {
         let (site, principal) = (self.cti.context.site()?, self.session.principal()?);
         let is_taken = |id: &str| all_channels(&self.session.calls()).any(|live| live.unique_id() == id);
@@ -187,7 +188,7 @@ impl Originate {
         })
     }
 
-    /// Also records the name and id of the channel that answered.
+    /// Determines the result of a dial, and records the name and ID of the channel that answered.
     fn take_dial_result(&mut self, call: &Call) -> Reason {
         let Some(first) = channels(call).next() else {
             return Reason::Failed;
@@ -207,7 +208,7 @@ impl Originate {
         }
     }
 
-    /// `None` while the supervisor's phone rings.
+    /// The result of a ChanSpy Originate; `None` while the supervisor's phone is still ringing.
     fn spy_result(&self, call: &Call) -> Option<Reason> {
         let supervisor = parse_endpoint(&self.channel);
         let has_leg = |desired: DesiredLegState| {

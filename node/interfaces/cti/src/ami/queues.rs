@@ -181,8 +181,8 @@ impl Queue {
     }
 }
 
-/// The totals since the last reset, or the totals visible to the token if those are lower because the queue has since
-/// changed owner.
+/// The queue's totals since its last reset. Falls back to the totals visible to the token if there was no reset, or if
+/// those are lower because the queue has since changed owner.
 fn totals(visible: &api::CallStats, row: Option<&StatsRow>) -> QueueTotals {
     row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.counters)))
         .filter(|recent| recent.answered <= visible.answered && recent.abandoned <= visible.abandoned)

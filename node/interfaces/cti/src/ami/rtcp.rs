@@ -1,4 +1,4 @@
-//! RTCPSent and RTCPReceived.
+//! Translates RTCP reports into RTCPSent and RTCPReceived events.
 
 use strowger_model::call::Codec;
 use strowger_model::call::quality::RtcpReport;

@@ -8,7 +8,7 @@ use super::message::Request;
 use super::response::{Outcome, Response};
 use super::{Manager, VERSION};
 
-/// Clients choose their protocol variant by this version.
+/// The Asterisk version that we report. Clients use it to select their protocol variant.
 pub(super) const ASTERISK_VERSION: &str = "22.0.0";
 
 impl Manager {
@@ -52,7 +52,7 @@ impl Manager {
     pub(super) async fn user_event(&self, request: &Request, response: &mut Response) -> Outcome {
         let mut headers = Vec::new();
         for (name, value) in request.headers() {
-            // Some libraries serialise a whole event object, including its class.
+            // Some client libraries serialise a whole event object, so drop its `Privilege` header too.
             if !matches!(name.to_ascii_lowercase().as_str(), "action" | "userevent" | "privilege") {
                 headers.push(format!("{name}: {value}"));
             }

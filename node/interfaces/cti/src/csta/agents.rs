@@ -113,7 +113,8 @@ fn event(kind: Kind, agent: &Agent) -> Event {
     }
 }
 
-/// The event kind for an agent's state; its filter name doubles as the state name. `None` while signed out.
+/// The event kind for an agent's state; `None` while signed out. The kind's filter name is also the CSTA name of the
+/// state.
 fn state(agent: &Agent) -> Option<Kind> {
     match agent.state {
         AgentState::SignedOut => None,

@@ -93,7 +93,8 @@ impl Services {
         Ok(connection_id("initiatedCall", &id, &requester.device))
     }
 
-    /// The connection that transfers or consults.
+    /// Resolves the call and connection of the party requesting a transfer or consultation, and checks that the session
+    /// may act for that party.
     fn transferor(&self, request: &Element, name: &str) -> Result<(Call, Connection), Failure> {
         let (call, requester) = self.connection(request, name)?;
         let leg = requester
@@ -116,7 +117,8 @@ impl Services {
             (LegAction::Hangup, leg) if call.is_consult || leg.is_none() => {
                 return Ok(clear(&call));
             }
-            // The consulting party has one leg for both calls, so the held party's leg ends instead.
+            // The consulting party uses one leg for both calls, so clearing its connection to the held call hangs up
+            // the held party's leg instead.
             (LegAction::Hangup, leg) if row.consulting_leg() == leg => row.caller().map(|held| held.id),
             (LegAction::Answer, _) if !matches!(connection.state, State::Alerting | State::Initiated) => {
                 return Err(Failure::state("noCallToAnswer", format!("{} is not ringing", connection.device)));

@@ -47,7 +47,7 @@ pub(super) const KINDS: [Kind; 13] = [
 
 type Observers = Vec<(String, Option<State>)>;
 
-/// An event, before it is addressed to a monitor.
+/// A CSTA event that is not yet addressed to a particular monitor.
 pub(super) struct Event {
     pub kind: Kind,
     /// The call ID; `None` for an agent event.
@@ -76,7 +76,8 @@ pub(super) fn from_call_changes(changes: &[Change<view::Call>], is_monitored: im
     if !before.values().chain(&after).any(is_monitored) {
         return events.0;
     }
-    // Merges come first: they take connections from calls that would otherwise be reported as cleared.
+    // Process transfers and conferences first. They move connections out of calls, and those connections would
+    // otherwise be reported as cleared.
     for target in after.iter().filter(|call| !call.is_consult) {
         let Some(mut call) = before.remove(&target.id) else {
             continue;
@@ -116,7 +117,7 @@ impl Events {
         self.0.push(Event { call: Some(call.id.clone()), kind, head, tail, observers });
     }
 
-    /// Reports a transfer, if there was one, and absorbs its consultation call.
+    /// Reports a transfer, if there was one, and merges its consultation call into `call`.
     fn transfer(
         &mut self,
         call: &mut Call,
@@ -246,8 +247,8 @@ impl Events {
         }
     }
 
-    /// Reports a single-step conference. The row does not record the requester, so the last connected extension is
-    /// reported.
+    /// Reports a single-step conference. The call row does not record who requested it, so the last connected extension
+    /// is reported as the initiator.
     fn add_party(&mut self, call: &mut Call, added: &Connection) {
         let initiator = call
             .connections

@@ -7,7 +7,7 @@ use super::xml::Element;
 
 /// Caps the detail text, which quotes the request and must fit in a frame.
 const DETAIL_CHARS: usize = 400;
-/// The misspelling is the schema's.
+/// The error category for resource failures, misspelt exactly as in the CSTA schema.
 const RESOURCE: &str = "systemResourceAvailibility";
 
 pub(super) type Response = Result<Element, Failure>;

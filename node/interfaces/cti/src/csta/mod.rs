@@ -34,7 +34,7 @@ use crate::connection::Connection;
 use crate::limits::CSTA_STATUS_INTERVAL;
 
 const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
-/// The namespace of DMCC's services and private data.
+/// The XML namespace of Avaya DMCC services and private data.
 const AVAYA: &str = "http://www.avaya.com/csta";
 
 pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
@@ -70,7 +70,7 @@ async fn run_session(mut link: Link, mut application: Application, mut services:
     status_check.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let reason = loop {
         tokio::select! {
-            // Pending events go first, so that they do not follow a newer snapshot.
+            // Send pending events before handling requests, so that an old event never arrives after a newer snapshot.
             biased;
             () = sleep_until(application.expires) => {
                 break Element::leaf("definedTermReason", "sessionTimerExpired");

@@ -1,7 +1,8 @@
 //! The CSTA call model: calls, and connections between a call and a device.
 //!
-//! It is a pure function of the shared view, so every node reports the same IDs. The switch tracks a consultation
-//! within its parent call; here it is a separate call. All phones of an extension share one connection.
+//! The model is derived purely from the shared call view, so every node reports the same IDs. The switch tracks a
+//! consultation as part of its parent call, whereas CSTA presents it as a separate call. All phones of an extension
+//! share one connection.
 
 use std::sync::Arc;
 
@@ -91,7 +92,7 @@ impl Call {
         if let Some(queue) = source.queue.as_ref().filter(|_| !source.is_over) {
             let device = format!("{QUEUE}{queue}");
             let queued = Connection { number: device.clone(), device, leg: None, state: State::Queued };
-            // Before the agents, so that Queued precedes Delivered.
+            // Insert the queue before the agents' connections, so that the Queued event precedes Delivered.
             main.connections.insert(main.connections.len().min(1), queued);
         }
         std::iter::once(main).chain(consult).collect()
@@ -167,8 +168,8 @@ fn is_party(row: &CallRow, leg: &Leg) -> bool {
         .iter()
         .filter(|leg_row| leg_row.id == leg.id)
         .all(|leg| matches!(leg.desired, DesiredLegState::End(_)));
-    // When a leg ends during a consultation, it determines the outcome of both calls, so it is reported together with
-    // that outcome.
+    // A leg that is ending during a consultation remains a party for now. Its hangup determines the outcome of both
+    // calls, so it is reported together with that outcome.
     let is_held = row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
     let affects_consult = is_held || row.consult_peer(leg.id).is_some();
     leg.is_live() && (affects_consult || !is_ending) && !has_transferred(row, leg.id)

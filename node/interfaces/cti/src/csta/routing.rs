@@ -1,7 +1,7 @@
-//! The routing services: an application selects the destination of calls that enter a queue.
+//! CSTA routing services, with which an application selects the destination of calls that enter a queue.
 //!
-//! A dialog lasts while its call waits in that queue. Only the queue's `route_wait_s` is replicated, so a lost session
-//! never delays a caller for longer than that.
+//! A routing dialog stays open while its call waits in that queue. Dialogs are local to the session and only the
+//! queue's `route_wait_s` timeout is replicated, so a lost session never delays a caller beyond that timeout.
 
 use std::collections::BTreeMap;
 
@@ -142,7 +142,8 @@ impl Services {
         Ok(messages)
     }
 
-    /// Looks up an open dialog. Also checks the view, which may be ahead of the events.
+    /// Looks up an open dialog. Also checks that the call is still in the queue, since the current call state may be
+    /// newer than the events processed so far.
     fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
         let open = self.session.calls().into_iter().find_map(|call| {
             let dialog = self.routing.dialogs.get(&call.id)?;

@@ -1,4 +1,4 @@
-//! System registration: a `SystemStatus` request whenever the node's readiness changes.
+//! CSTA system status registration: sends the client a `SystemStatus` request whenever the node's readiness changes.
 
 use strowger_service::NodeContext;
 

@@ -8,7 +8,8 @@ use quick_xml::Reader;
 use quick_xml::escape::{partial_escape, resolve_xml_entity};
 use quick_xml::events::Event;
 
-/// Bounds the recursion over a request. Vendor extensions reach about eight levels.
+/// Maximum element nesting depth, which bounds recursion over a request. Vendor extensions nest about eight levels
+/// deep.
 const DEPTH_MAX: usize = 32;
 const COMMENT: &str = "#comment";
 

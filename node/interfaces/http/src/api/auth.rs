@@ -82,8 +82,8 @@ pub async fn authorize(
     mask.mask_response(response).await
 }
 
-/// The privacy level requested for external parties. A client that forwards the response may ask for less than its
-/// token permits, with `numbers=last4`.
+/// The masking level that the request asks for on external parties' numbers. With `numbers=last4`, a client that
+/// forwards the response can request stricter masking than its token requires.
 fn requested_privacy(uri: &Uri) -> PrivacyLevel {
     let mut fields = uri.query().unwrap_or_default().split('&');
     match fields.any(|field| field == "numbers=last4") {

@@ -100,7 +100,8 @@ async fn act(
         None => translate_action(&reader, action)?,
     };
     if let Action::ForgetNode { node } = action {
-        // The Raft membership changes before the command below could reject a revoked token, so check it first.
+        // Write the audit entry first, which rejects a revoked token. The command below would only reject it after the
+        // Raft membership had changed.
         reader.audit().await?;
         remove(&*Unscoped::from_reader(&reader)?, node, force).await?;
     }
@@ -111,7 +112,7 @@ async fn act(
     let command = Command::Act { id: id.clone(), tenant, action };
     reader.commit(&command).await?;
     if let Some(call) = parked {
-        // Wait until the slot is visible, since clients read it next.
+        // Wait until the parking slot is visible on this node, since clients read it next.
         let is_parked = |row: &CallRow| row.parked_slot().is_some();
         reader.wait_applied(&call, |row| row.is_none_or(is_parked)).await;
     }
@@ -269,7 +270,7 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
         api::Action::Message { agent, text } => {
             Action::Message { agent: AgentId::from(agent), text: text.replace('\r', "") }
         }
-        // `execute` and `act` have dispatched these.
+        // `execute` and `act` have already handled these actions.
         api::Action::CallCustomer { .. }
         | api::Action::CallDial { .. }
         | api::Action::Note { .. }

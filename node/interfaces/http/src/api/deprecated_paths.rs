@@ -1,5 +1,5 @@
-//! Serves the successors of deprecated paths. They are rewritten before routing, so authorisation and all other
-//! middleware see one path per operation.
+//! Serves the new paths that replace deprecated ones. A new path is rewritten to the declared (deprecated) path before
+//! routing, so authorisation and all other middleware see one path per operation.
 
 use axum::Router;
 use axum::extract::Request;
@@ -44,7 +44,7 @@ fn declared_uri(uri: &Uri) -> Option<Uri> {
 
 /// If a path matches the template `from`, fills `to` with its parameters.
 fn translate(path: &str, from: &str, to: &str) -> Option<String> {
-    // Every request tries every template, and most differ before their first parameter.
+    // Fast path: every request is compared with every template, and most differ before the first parameter.
     let mismatch = from.bytes().zip(path.bytes()).find(|(expected, actual)| expected != actual || *expected == b'{');
     if mismatch.is_some_and(|(expected, _)| expected != b'{') {
         return None;

@@ -16,7 +16,8 @@ use strowger_service::reader::{ApiState, Bypass, Reader, Unscoped};
 
 pub type Route = (&'static Operation, MethodRouter<ApiState>);
 
-/// Defines a domain's `routes()`. `as unchecked` is for handlers with an opaque response or their own body parser.
+/// Defines the `routes()` function of an API module. `as unchecked` skips the signature check, for handlers with an
+/// opaque response or their own body parser.
 macro_rules! routes {
     ($($id:ident => $handler:path $(as $unchecked:ident)?,)+) => {
         pub(super) fn routes() -> Vec<super::handler_binding::Route> {
@@ -33,7 +34,8 @@ macro_rules! routes {
     };
 }
 
-/// A handler with its extractors. They all have this one type, so axum's routing layers are instantiated only once.
+/// A type-erased handler, including its extractors. All handlers share this type, so axum's routing layers are
+/// instantiated only once.
 type ErasedHandler = fn(Request, ApiState) -> Pin<Box<dyn Future<Output = Response> + Send>>;
 
 #[derive(Clone)]
@@ -92,7 +94,8 @@ macro_rules! signatures {
 
 signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) }
 
-/// An extractor, which prepends the declared inputs that it reads to those of the following arguments.
+/// An axum extractor. `Before<Rest>` is the type-level list of declared inputs that it reads, followed by `Rest`, the
+/// inputs of the handler's later arguments.
 pub trait Extracts {
     type Before<Rest>;
     const IS_UNSCOPED: bool = false;

@@ -57,7 +57,8 @@ pub async fn serve(
     let Some((operation, key)) = keyed else {
         return Ok(handler?.run(request).await);
     };
-    // A transfer or deletion can take its object out of the principal's scope, and is still replayed.
+    // A transfer or deletion can move its object out of the principal's scope, which makes a retry forbidden. The
+    // stored response is still replayed in that case.
     if let Err(error) = &handler
         && (error.code != code::FORBIDDEN || lookup(context, key).await?.is_none())
     {
@@ -100,7 +101,7 @@ fn idempotency_key(
     Ok(Some((operation, RequestKey::new(token, key))))
 }
 
-/// Stops just beyond the limit, so that the handler rejects an oversized body with its own error.
+/// Buffers the body, stopping just beyond `limit`, so that the handler rejects an oversized body with its own error.
 async fn buffer(body: Body, limit: usize) -> Option<Bytes> {
     let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::new());
     while bytes.len() <= limit

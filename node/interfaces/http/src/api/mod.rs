@@ -106,8 +106,8 @@ pub async fn serve(
     Ok(task::spawn(server))
 }
 
-/// Checks the invariants of the committed state after a change, at most once per second. With many calls and agents
-/// only the counters are checked, so that `apply` is never blocked for long.
+/// Checks the invariants of the committed state after a change, at most once per second. When there are many calls and
+/// agents, only the statistics counters are checked, so that `apply` is never blocked for long.
 async fn watch_invariants(context: Arc<NodeContext>) {
     let mut interval = ticker::aligned_interval(limits::CHECK_INTERVAL);
     let mut checked_index = 0;

@@ -142,8 +142,9 @@ static LIBRARIES: &[StaticAsset] = bundles![
     "vendor/preact.js" => "preact.js"
 ];
 
-/// A path prefix below `/page/` that changes with the files, so that browsers may cache them. Pages with a softphone
-/// use it: over a slow link, revalidating each module would make a reload outlast the call's RTP timeout.
+/// A path prefix below `/page/` that is derived from the assets' content, so that browsers can cache them indefinitely.
+/// Pages with a softphone use it: over a slow link, revalidating each module would make a reload take longer than the
+/// call's RTP timeout.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
     let mut hasher = DefaultHasher::new();
     for file in FILES.iter().chain(LIBRARIES) {

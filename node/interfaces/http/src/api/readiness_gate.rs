@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 
-/// Returns 503 while this node is fenced or catching up, including when that starts during a read.
+/// Returns 503 while this node is fenced or catching up, even if it enters that state in the middle of a read.
 pub async fn gate(State(context): State<Arc<NodeContext>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let path = request.uri().path();
     if path == ops::metrics::OPERATION.path || path.starts_with("/health/") {
@@ -31,7 +31,7 @@ pub async fn gate(State(context): State<Arc<NodeContext>>, request: Request, nex
     }
     match catch_read_error(next.run(request)).await {
         Ok(response) if response.status().is_success() => Ok(response),
-        // Clients retry a write after a 503, but this one may have been committed.
+        // This write may have been committed, so report an unknown outcome: a 503 would make the client retry it.
         _ if guard.is_cancelled() => Err(commit::outcome_unknown()),
         result => result,
     }

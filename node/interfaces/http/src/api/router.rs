@@ -1,4 +1,5 @@
-//! Assembles the declared operations, with the middleware of their classes, and the pages and gateways.
+//! Builds the router from the declared operations, each with the middleware of its class, plus the web pages and the
+//! gateway callback routes.
 
 use std::sync::Arc;
 
@@ -18,8 +19,11 @@ use super::{
 };
 use crate::limits;
 
+/// The routes of all operations.
+///
 /// # Panics
-/// If an operation has no handler, or its class contradicts its access. Every API test would catch that.
+/// If an operation has no handler, or its class and its access rule disagree on whether it is public. Any API test
+/// would catch that.
 fn routes() -> Vec<Route> {
     let routes = [
         acd::routes(),
@@ -61,7 +65,7 @@ fn routes() -> Vec<Route> {
 pub(super) fn body_limit(class: Class) -> usize {
     match class {
         Class::Standard | Class::Account | Class::Login | Class::Probe => limits::BODY_BYTES_MAX,
-        // JSON may escape a byte as six.
+        // JSON escaping can expand one byte to six.
         Class::Message | Class::Untimed => 8 * BODY_BYTES,
         Class::Import => limits::IMPORT_BYTES_MAX,
         Class::Upload => limits::UPLOAD_BYTES_MAX,

@@ -101,7 +101,7 @@ impl Inputs {
         let body = match operation.body {
             Content::Json(schema) | Content::List(schema) => Some(Shape::from_schema(schema)),
             Content::File(..) => None,
-            // Probes and streams have no timeout to end the wait for a body.
+            // Probes and streams have no request timeout, so waiting for a body could block forever.
             Content::Unspecified
                 if operation.method == "GET" && matches!(operation.class, Class::Probe | Class::Untimed) =>
             {
@@ -116,7 +116,8 @@ impl Inputs {
         }
     }
 
-    /// The header's value. Malformed input is left to the handler.
+    /// Lists the unknown inputs, formatted as the response header's value. Malformed input is left for the handler to
+    /// reject.
     fn unknown_names(&self, uri: &Uri, body: &[u8]) -> String {
         let mut names = BTreeSet::new();
         let mut report = |path: &str, name: &str| {
@@ -129,7 +130,7 @@ impl Inputs {
         let ignores_query = self.is_csv_query && body.trim_ascii_start().starts_with(b"{");
         let query = Query::<Vec<(String, String)>>::try_from_uri(uri);
         for (name, value) in query.map(|query| query.0).unwrap_or_default() {
-            // Every operation can mask its response.
+            // Every operation accepts `numbers=last4`, which masks its response.
             let is_known = name == "numbers" && value == "last4" || !ignores_query && self.query.contains(&name);
             if !is_known {
                 report("query", &name);
@@ -142,7 +143,7 @@ impl Inputs {
     }
 }
 
-/// Appends a name to a path, which stays ASCII.
+/// Appends a field name to a dotted path, percent-encoded so that the path stays ASCII.
 fn member_path(path: &str, name: &str) -> String {
     let (name, _) = name.split_at(name.floor_char_boundary(limits::UNKNOWN_INPUT_BYTES_MAX));
     format!("{path}.{}", percent_encode(name))

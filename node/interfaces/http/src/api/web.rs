@@ -17,7 +17,7 @@ use tokio_util::sync::DropGuard;
 use super::listen::{ApiListener, ConnectionBudget};
 use super::security::certificate::installed;
 
-/// The subject of both alarms.
+/// The subject of the certificate alarm and the listener alarm.
 const SUBJECT: &str = "web";
 
 /// Everything that the listeners and the certificate depend on.
@@ -98,7 +98,8 @@ fn load_certificate(context: &NodeContext, resolver: &Certificate, web: Option<&
     if let Some(what) = certificate.rejection_reason(name, wall()) {
         return Some((Severity::Critical, what));
     }
-    // ACME clients renew with a third of the lifetime left, which may be less than two weeks.
+    // ACME clients renew with a third of the lifetime left, which may be less than the usual two-week warning. Cap the
+    // margin so that routine renewals raise no alarm.
     let expiry = certificate.validity.end;
     let margin_ms = CERTIFICATE_EXPIRY_WARNING_MS.min(expiry.since(certificate.validity.start) / 4);
     (expiry.since(wall()) < margin_ms)

@@ -22,7 +22,7 @@ pub struct DashboardCache {
     #[default(ResponseCache::new(limits::DASHBOARD_REFRESH_MIN))]
     pub snapshots: ResponseCache<AccessScope, Arc<api::Dashboard>>,
     /// Complete responses.
-    // A response only adds one queue's callers to the snapshot.
+    // These are cheap to rebuild: a response only adds one queue's callers to the snapshot.
     #[default(ResponseCache::new(Duration::ZERO))]
     pub responses: ResponseCache<DashboardCacheKey, Bytes>,
     /// Agent lists. Each may need hundreds of customer names.

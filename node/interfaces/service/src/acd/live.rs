@@ -1,7 +1,8 @@
-//! The caches behind `GET /v1/live`, whose cost follows the rate of change rather than the size of the site.
+//! The caches behind `GET /v1/live`. They make a request's cost depend on how much has changed rather than on the size
+//! of the site.
 //!
-//! A [`Frame`] holds the work that all scopes share. Rendered rows are cached per permission set and never shared
-//! between sets.
+//! A [`Frame`] holds the data that all access scopes share. Rendered rows are cached per permission set and never
+//! shared between sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -49,7 +50,7 @@ impl LiveCache {
     }
 }
 
-/// One unscoped pass over all agents, calls and alarms.
+/// A snapshot of all agents, calls and alarms, before any access scope is applied.
 pub(crate) struct Frame {
     pub at: Instant,
     pub snapshot: LiveSnapshot,
@@ -105,7 +106,7 @@ impl Position {
 #[derive(Default)]
 pub(crate) struct LiveDashboard {
     pub refreshed: Option<Instant>,
-    /// Without its queues.
+    /// The dashboard with its queue list removed; the queues are stored in `queues`.
     pub dashboard: api::Dashboard,
     pub queues: JsonRows,
     pub ranks: Vec<u32>,
@@ -135,16 +136,16 @@ pub(crate) struct LiveTable<K> {
     pub refreshed: Option<Instant>,
     pub position: Position,
     pub rows: JsonRows,
-    /// Rows that can change without a write of their own, each with the call that it shows.
+    /// Rows that can change without being written themselves, each mapped to the call that it displays.
     pub watched: BTreeMap<K, CallId>,
     swept_to: Option<K>,
 }
 
 impl<K: Clone + Ord> LiveTable<K> {
-    /// The keys to render again: those that `changed`, or all if that is unknown.
+    /// The keys of the rows to render again: those in `changed`, or all of them if the changes are unknown.
     ///
-    /// A row also shows things that are in no journal, such as customer names and audio quality. So a fraction of those
-    /// that `may_drift` is added, which covers the table in [`limits::LIVE_SWEEP`].
+    /// Rows also show data that no journal tracks, such as customer names and audio quality. Each call therefore also
+    /// sweeps part of the table for rows that `may_drift`, covering the whole table within [`limits::LIVE_SWEEP`].
     pub fn stale_keys<R>(
         &mut self,
         state: &State,
@@ -194,7 +195,7 @@ impl JsonRows {
         Ok(())
     }
 
-    /// An ID that was never in scope is not journalled, so no reader learns it.
+    /// Removes a row. An ID that was never in scope is not journalled, so that it does not leak to readers.
     pub fn remove(&mut self, id: &str) {
         if let Some((id, _)) = self.rows.remove_entry(id) {
             self.journal.push(id);

@@ -1,7 +1,7 @@
-//! Client boundaries for agents, and the client that a request refers to.
+//! Isolates clients that share agents, and resolves which client a request refers to.
 //!
-//! A user who invites an agent can log in as that agent. A login that a client controls therefore names the client, and
-//! is suspended while its agent could be given another client's work.
+//! A user who invites an agent can also log in as that agent. An agent login that a client created is therefore bound
+//! to that client, and is suspended while the agent could be given another client's work.
 
 pub mod billing;
 
@@ -28,7 +28,8 @@ pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     }
 }
 
-/// The clients whose FAQ a scope may read. A busy agent gets only those of the call or conversations.
+/// The clients whose FAQ a scope may read. For an agent who is handling a call or conversations, only the clients of
+/// that work are included.
 pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTreeSet<ClientName> {
     let owner = |queue: &QueueName| site.client_of_queue(queue).cloned();
     match scope {

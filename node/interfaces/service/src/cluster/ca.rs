@@ -12,7 +12,7 @@ use strowger_supervisor::task;
 use crate::NodeContext;
 
 const DAY_MS: u64 = 86_400_000;
-/// Time to install a new CA on every phone and browser.
+/// How long before expiry the warning is raised, which leaves time to install a new CA on every phone and browser.
 const WARNING_MS: u64 = 180 * DAY_MS;
 const CRITICAL_MS: u64 = 30 * DAY_MS;
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);

@@ -1,4 +1,5 @@
-//! The scrub: a slow pass over this node's store and recordings, after each start and then daily.
+//! Background scrubbing: slowly verifies the integrity of this node's store and recordings, after each start and then
+//! daily.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,12 +21,12 @@ use tokio::time::sleep;
 use super::availability::UNDECODABLE_NEXT;
 use crate::NodeContext;
 
-/// Lets the node catch up and take its addresses first.
+/// Delays the first scrub, so that the node can first catch up and acquire its service addresses.
 pub(crate) const START_DELAY: Duration = Duration::from_secs(15);
 pub(crate) const INTERVAL: Duration = Duration::from_secs(24 * 3_600);
-/// How often an error is rechecked: the node with the intact replica may be back.
+/// How often damaged data is rechecked, since a node with an intact replica may have come back.
 const RETRY: Duration = Duration::from_secs(60);
-/// Recordings between two checkpoints.
+/// The number of recordings verified between checkpoints.
 const PAGE: usize = 256;
 /// Maximum number of damaged recordings listed in the alarm.
 const LISTED_MAX: usize = 3;

@@ -83,7 +83,7 @@ struct AttachmentSync {
 #[derive(Clone, Copy)]
 struct Orphan {
     id: AttachmentId,
-    /// Its deletion is at or before this log index.
+    /// A log index at or after the one at which the attachment was deleted.
     index: u64,
     since: Instant,
 }
@@ -170,7 +170,8 @@ impl AttachmentSync {
             && (index <= archived || since.elapsed() >= ARCHIVE_WAIT)
         {
             self.orphans.pop_front();
-            // The daily rescan retries it, and an erasure is not confirmed meanwhile.
+            // If the deletion fails, the daily rescan retries it. Until then, an erasure that covers the file is not
+            // confirmed.
             if let Err(error) = self.context.attachments.on_disk(move |store| store.delete_if_orphaned(id)).await {
                 tracing::warn!(%id, %error, "cannot delete attachment");
             }

@@ -1,6 +1,8 @@
-//! Chat presence outside the log: heartbeats, typing indicators and visitors' pages.
+//! Chat presence that is not written to the replicated log: heartbeats, typing indicators and the web page that each
+//! visitor is on.
 //!
-//! Each node sends what it observes to all others. These hints expire unless they are repeated, so any may be lost.
+//! Each node broadcasts what it observes to all others as hints. Hints expire unless they are repeated, so losing one
+//! is harmless.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,11 +19,11 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::NodeContext;
 
-/// The first byte of a message between nodes. Older versions drop it.
+/// The first byte of a presence message between nodes. Older versions drop messages with this tag.
 const TAG: u8 = b'P';
 /// Heartbeats and pages are batched for this long.
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
-/// Clients repeat the indicator every 3 s.
+/// How long a typing indicator lasts. Clients refresh it every 3 s.
 const TYPING_TTL: Duration = Duration::from_secs(6);
 /// An indicator is raised at most this often, which bounds the traffic between nodes.
 const TYPING_INTERVAL_MIN: Duration = Duration::from_millis(250);
@@ -45,11 +47,12 @@ enum Hint {
 #[derive(Serialize, Deserialize)]
 pub struct Page {
     pub url: String,
-    /// A repeated report applies only on nodes that have no page yet, so that two tabs do not alternate.
+    /// True for a repeated report. It applies only on nodes that know no page yet, so that the page does not alternate
+    /// between two open tabs.
     pub is_repeat: bool,
 }
 
-/// The hints of all nodes. Never lock the state while holding these.
+/// The presence hints received from all nodes. Never take the state lock while holding one of these locks.
 #[derive(Default)]
 pub struct Presence {
     /// When each heartbeat expires.
@@ -95,7 +98,7 @@ impl Presence {
         *expiry = until.max(*expiry);
     }
 
-    /// Stores a hint, and returns the side of a chat that has visibly changed.
+    /// Stores a hint. If it changes a typing indicator or page, returns the chat and the side that changed.
     fn store(&self, hint: Hint, now: Instant) -> Option<(InteractionId, Side)> {
         match hint {
             Hint::Heartbeat(participant, ttl) => {

@@ -28,8 +28,8 @@ const FAILOVER_GRACE: Duration = Duration::from_secs(30);
 /// A change that times out is retried in the next round.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Reports that a client is subscribed to an agent's inbox. A new connection is committed first, so the client sees its
-/// offers.
+/// Reports that a client is subscribed to an agent's inbox. A new connection is committed before this returns, so that
+/// the client sees the resulting offers.
 pub async fn report_inbox(context: &NodeContext, agent: &AgentId, ttl: Duration) {
     let is_connected = {
         let state = context.state.read();
@@ -66,7 +66,8 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// Commits as the node, since a presence change has no author. Returns true on success.
+/// Commits presence changes on behalf of the node rather than a user, since they have no author. Returns true on
+/// success.
 async fn commit(context: &NodeContext, changes: Vec<(Participant, bool)>) -> bool {
     let Some(tenant) = tenant(&context.state.read()) else {
         return false;

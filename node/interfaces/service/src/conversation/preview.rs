@@ -14,7 +14,8 @@ pub fn image_type(bytes: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// The claimed media type, unless the content is a raster image or is falsely labelled as one.
+/// The media type to use for a file: the detected type for a raster image, `application/octet-stream` for a file that
+/// falsely claims to be one, and otherwise the claimed type.
 pub fn sniffed_type<'a>(claimed: &'a str, bytes: &[u8]) -> &'a str {
     match image_type(bytes) {
         Some(actual) => actual,

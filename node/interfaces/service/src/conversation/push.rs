@@ -17,7 +17,7 @@ pub struct Subscriptions(Arc<Mutex<BTreeMap<WakeTopic, watch::Sender<()>>>>);
 pub struct Subscription {
     subscriptions: Subscriptions,
     topic: WakeTopic,
-    /// `None` only while it is dropped.
+    /// `None` only during `drop`.
     changes: Option<watch::Receiver<()>>,
 }
 

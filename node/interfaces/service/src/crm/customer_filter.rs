@@ -15,7 +15,7 @@ use super::name_search::by_name;
 use super::word_search::name_matches;
 use crate::limits::PAGE_MAX;
 
-/// Conditions that a customer must all meet, and the page to return.
+/// The conditions that a customer must meet, and the page to return.
 #[derive(Debug, Default)]
 pub struct CustomerFilter {
     pub numbers: Vec<E164>,

@@ -1,7 +1,7 @@
-//! Adds customer names to calls, agents and alarms, since the state holds only ids.
+//! Adds customer names to calls, agents and alarms, since the replicated state holds only customer ids.
 //!
-//! The reader role, clients and roles with name masking see neither these nor caller ID names. Names are also kept out
-//! of the log, so alarms get theirs here rather than where they are raised.
+//! The reader role, clients and roles with name masking see neither customer names nor caller ID names. Names must not
+//! be written to the log either, so they are added to alarms here rather than where the alarm is raised.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -83,7 +83,7 @@ pub fn normalise_value(site: &Site, field_type: &FieldType, text: &str) -> Resul
     })
 }
 
-/// Restores what `mask` hid in the fields that a client read and now writes back.
+/// Restores the original values in fields that an API client read masked and is now writing back.
 pub fn restore_masked(mask: &Mask, before: &BTreeMap<String, String>, input: &mut BTreeMap<String, String>) {
     for (name, text) in input {
         *text = mask.restore_masked(text, before.get(name).map_or("", String::as_str));

@@ -1,7 +1,7 @@
 //! Customer search that tolerates any word order and any spelling of umlauts.
 //!
-//! The index holds each name verbatim, once from each word onwards. It is therefore queried for each spelling of one
-//! word, and the results are filtered by the other words.
+//! The index stores each name verbatim, with one entry starting at each of its words. A search therefore looks up every
+//! spelling of one word, and filters the results by the other words.
 
 use strowger_model::crm::Customer;
 use strowger_model::ids::TenantId;
@@ -26,7 +26,7 @@ pub fn by_words(rows: &dyn RowsRead, tenant: &TenantId, text: &str, limit: usize
     };
     let mut scan_limit = limit;
     if typed.len() > 1 {
-        // This finds "Meyer, Anna" among any number of Meyers.
+        // Also try the reversed word order, so that "Anna Meyer" finds "Meyer, Anna" however many Meyers there are.
         let reversed: Vec<&str> = typed.iter().rev().copied().collect();
         found.extend(by_name(rows, tenant, &reversed.join(" "), None, limit));
         scan_limit = limits::PAGE_MAX;

@@ -42,7 +42,7 @@ fn display_name(state: &State, site: &Site, number: &str) -> String {
     name.unwrap_or_else(|| party_label(site, number))
 }
 
-/// Display names of the agents that a desk mentions, by id.
+/// Display names of the agents that appear on an agent's desktop, by id.
 pub fn names(site: &Site, desk: &api::Desk) -> BTreeMap<String, String> {
     let mut ids: Vec<&String> = Vec::new();
     if let Some(call) = &desk.call {

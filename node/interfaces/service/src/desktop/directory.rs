@@ -127,7 +127,7 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
     counts
 }
 
-/// A queue is reached through its shortest number, so that the number's business hours apply.
+/// The directory entry of a queue. It dials the queue's shortest number, so that the number's business hours apply.
 fn queue_entry(
     state: &State,
     site: &Site,

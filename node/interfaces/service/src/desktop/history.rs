@@ -29,7 +29,7 @@ pub struct Viewer<'a> {
 }
 
 impl Viewer<'_> {
-    /// The agent's recent calls before the CDR with the key `before`.
+    /// A page of the agent's recent calls, starting with the CDR that precedes the key `before`.
     pub fn history(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>, now: TimeMs, before: u64) -> DeskHistory {
         let extension = self.personal_extension();
         let phone = extension.map(|extension| Query::number(extension.as_str()));
@@ -74,7 +74,7 @@ impl Viewer<'_> {
         let connected = connected.reduce(u64::saturating_add);
         let caller = Some(&cdr.from).filter(|_| !cdr.is_withheld);
         let is_internal_caller = self.site.extensions.contains_key(&Extension::from(cdr.from.as_str()));
-        // The receiver of an outbound call talks to the callee, not to the colleague who dialled.
+        // An agent who takes over an outbound call talks to the callee, not to the colleague who dialled.
         let is_outbound = cdr.task.is_some()
             || cdr.counted.iter().any(|counted| matches!(counted.event, StatsEvent::Outbound { .. }));
         let remote = if is_outbound { Some(&cdr.to) } else { caller };
@@ -108,7 +108,8 @@ impl Viewer<'_> {
     }
 }
 
-/// A page of the recent calls that `select` lists, before the CDR with the key `before`.
+/// A page of the recent calls for which `select` returns an entry, starting with the CDR that precedes the key
+/// `before`.
 pub(crate) fn history_page(
     rows: &dyn RowsRead,
     index: &SearchIndex<'_>,

@@ -51,8 +51,8 @@ fn websocket_url(address: IpAddr, ports: WebPorts) -> String {
     }
 }
 
-/// The servers under `host`, if that is a public name or address of the site. Clients behind the NAT
-/// router use the node's own port; the others use the router's forwards.
+/// The WebSocket URLs that use `host`, if it is a public name or address of the site. Clients on the local network
+/// connect to the node's own port; external clients use the NAT router's forwarded ports.
 fn public_servers(site: &Site, host: &str, is_external: bool, ports: WebPorts) -> Vec<String> {
     let is_web = site.web.as_ref().is_some_and(|web| web.name == host);
     let url = |port: u16| format!("wss://{host}:{port}");
@@ -86,7 +86,7 @@ impl NodeContext {
         servers
     }
 
-    /// The servers that a client can reach by the same path as the API.
+    /// The WebSocket URLs for a client, preferring the host name through which it reached the API.
     fn servers_for(&self, site: &Site, client: IpAddr, headers: &HeaderMap) -> Vec<String> {
         let host = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let host = host.map(|host| host.host().to_ascii_lowercase()).unwrap_or_default();
@@ -157,7 +157,8 @@ pub async fn issue_credentials(
         ends_at: login.expires_at().into(),
         ttl_ms: LIFETIME_MS,
     };
-    // The expiry in a SIP or TURN login looks like a phone number.
+    // Exempt the response from number masking, which would mistake the expiry time in a SIP or TURN username for a
+    // phone number.
     Ok((axum::Extension(MaskExempt), Json(phone)))
 }
 

@@ -33,7 +33,7 @@ pub(super) struct Attempt {
     checkpoint: Checkpoint,
     has_new_checkpoint: bool,
     last_reply: Option<Reply>,
-    /// The accepted commands of this run, by step name.
+    /// The number of commands accepted in this run, by step name.
     counts: BTreeMap<Vec<u8>, u32>,
     /// The steps that are known to be committed.
     pub(super) steps: BTreeSet<u64>,
@@ -83,8 +83,9 @@ pub fn pinned<T: Serialize + DeserializeOwned>(name: &str, value: T) -> T {
     first.flatten().unwrap_or(value)
 }
 
-/// Commits this response with the next command. A handler needs it if it cannot run again after its own change, as when
-/// it looks up what it deletes. If the command starts a call, the field `call` is filled in.
+/// Stores this response with the next command, for a retry to return. A handler needs this if it cannot run again after
+/// its own change, for example because it looks up the object that it deletes. If the command starts a call, the field
+/// `call` is filled in.
 pub fn prepare_response(response: &impl Serialize) {
     with_attempt(|attempt| {
         if attempt.last_reply.is_none() {
@@ -110,7 +111,7 @@ pub(crate) fn inherit<T>(work: impl Future<Output = T>) -> impl Future<Output = 
     }
 }
 
-/// The step under which a command is proposed.
+/// The idempotency step to attach to a command; `None` if there is no key or the command is not journalled.
 pub(crate) fn step_for(command: &Command) -> Option<Box<KeyedStep>> {
     with_attempt(|attempt| {
         let id = attempt.step_id(&step_name(command)?);
@@ -138,10 +139,11 @@ pub(crate) fn record_reply(command: &Command, reply: Option<&Reply>) {
     });
 }
 
-/// Commands with the same name are matched to the journal by order. Their bytes are unsuitable, since they contain
-/// times, versions and nonces. Where a retry skips completed items, the name includes the item.
+/// The name that identifies a command in the journal. Commands with the same name are matched in order. The encoded
+/// command cannot serve as the name, since it contains times, versions and nonces. If a retry may skip completed items,
+/// the name includes the item.
 ///
-/// `None` for a command that every attempt must run itself.
+/// `None` for a command that is not journalled, because every attempt must run it.
 fn step_name(command: &Command) -> Option<Vec<u8>> {
     let rows = |batch: &ImportBatch| encode(&(batch.offset, batch.count));
     let mut name = match command {
@@ -156,7 +158,7 @@ fn step_name(command: &Command) -> Option<Vec<u8>> {
         Command::Crm { change: CrmChange::Import(batch), .. } => return Some(rows(batch)),
         Command::Crm { change: CrmChange::ImportWithDnc(batch, _), .. } => return Some(rows(batch)),
         Command::Act { action: Action::FollowMe { extension, .. }, .. } => encode(extension),
-        // The state of a call may select another action for the same request.
+        // All actions share one name, since a retry may choose a different action if the call's state has changed.
         Command::Act { .. } => return Some(b"Act".to_vec()),
         Command::Jobs(..)
         | Command::DeadLetters(_)

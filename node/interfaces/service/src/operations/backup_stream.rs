@@ -201,8 +201,8 @@ async fn send(
     }
     drop(copy);
     let meta = meta.ok_or("the cluster state is not initialised yet")?;
-    // Newer site versions may add audio files, which is harmless. Those of versions replaced since the copy are already
-    // listed.
+    // Add the audio files of any site version applied since the copy began; extra files are harmless. The files of the
+    // versions that it replaced are already in `blobs`.
     blobs.extend(context.referenced_blobs());
     for id in blobs {
         let bytes = context.blobs.store().get(id).await;

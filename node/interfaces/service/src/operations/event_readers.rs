@@ -41,7 +41,8 @@ impl EventPage {
     }
 }
 
-/// The newest events, read once for all streams. Each log entry invalidates them, so an erased event is never served.
+/// A cache of the newest events, shared by all streams. Every applied log entry invalidates it, so an erased event is
+/// never served.
 #[derive(Default)]
 pub struct EventTail(Mutex<Option<Arc<EventPage>>>);
 

@@ -1,4 +1,5 @@
-//! Enumerates undelivered jobs of every kind: their rows, and the backlog in their sources. It reads the disk lazily.
+//! Lists undelivered jobs of every kind: those that have a stored job row, and those still waiting in their source,
+//! such as the event log or an outbox. Rows are read from disk lazily.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,11 +41,11 @@ pub struct JobEntry {
     pub event: Option<String>,
     /// The campaign of a message or call.
     pub campaign: Option<String>,
-    /// Its last attempt, or when it was queued.
+    /// The time of its last attempt, or when it was queued.
     pub at: TimeMs,
     /// Set for a dead letter, and for a webhook's dead letter that is being retried.
     pub dead_letter: Option<u64>,
-    /// It is on the dead-letter list of feature level 2.
+    /// True if it is stored in the older dead-letter list that feature level 2 uses.
     pub is_legacy: bool,
     /// False if its target or content is gone.
     pub can_retry: bool,
@@ -284,7 +285,8 @@ impl<'a> Inventory<'a> {
         }))
     }
 
-    /// A recording is uploaded by its first replica.
+    /// The recordings that a node has yet to upload to the archive. Each is uploaded by the node that holds its first
+    /// replica.
     fn uploads(self, queue: &'a QueueId) -> Option<Entries<'a>> {
         let node: NodeId = queue.target.parse().ok()?;
         let due = self.context.now().before(self.context.archive.get()?.after_days * DAY_MS);

@@ -238,7 +238,8 @@ pub async fn log_transitions(context: Arc<NodeContext>) {
     let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
     loop {
         interval.tick().await;
-        // Clearing an alarm and declaring loss of quorum both take several rounds.
+        // Wait for a trigger only after the findings have been stable for a while: clearing an alarm and declaring loss
+        // of quorum both need several consecutive checks.
         if unsettled_at.elapsed() > 2 * limits::ALARM_CLEAR_DELAY && context.has_quorum() {
             tokio::select! {
                 _ = applied.changed() => {}

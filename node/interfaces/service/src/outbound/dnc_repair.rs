@@ -1,8 +1,7 @@
-//! Do-not-call (DNC) entries whose number cannot exist, and the real numbers they stand for.
+//! Repairs malformed do-not-call (DNC) entries by also listing the valid numbers that they probably mean.
 //!
-//! `apply` compares numbers exactly, so the real number needs its own entry. The malformed one
-//! stays: it is the record of the opt-out, and it blocks tasks with the same malformed number,
-//! which a carrier may still connect.
+//! `apply` compares numbers exactly, so the corrected number needs its own entry. The malformed entry is retained: it
+//! is the record of the opt-out, and it blocks tasks with the same malformed number, which a carrier may still connect.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +19,8 @@ use crate::crm::customers::{propose, read_blocking, tenant_and_site};
 use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
-/// Removes a number, and first the malformed entries from which it would be restored.
+/// Removes a number from the DNC list. Its malformed variants are removed first, because the repair would otherwise add
+/// the number again.
 ///
 /// # Errors
 /// The number is not listed, or a commit fails.
@@ -48,11 +48,11 @@ pub async fn until_checked(context: &NodeContext) -> Result<(), ApiError> {
     })
 }
 
-/// The entries that are missing for a malformed one to block its real number.
+/// The DNC entries to add for a malformed entry: one for each corrected number that is not listed yet.
 pub fn missing_entries(rows: &dyn RowsRead, site: &Site, malformed: E164) -> Vec<NewOptOut> {
     let mut numbers = phone::corrections(&site.numbering, malformed);
     numbers.retain(|number| read_opt_out(rows, &site.tenant, *number).is_none());
-    // Read in the opposite order to the writes of `remove`, so that a concurrent removal is seen.
+    // `remove` deletes the malformed entry first, so reading it last detects a concurrent removal.
     let Some(original) = read_opt_out(rows, &site.tenant, malformed) else {
         return Vec::new();
     };
@@ -78,7 +78,7 @@ pub fn number_in_key(key: &[u8], prefix: &[u8]) -> Option<E164> {
     E164::from_digits(&u64::from_be_bytes(*bytes).to_string())
 }
 
-/// The malformed entries that stand for a listed number.
+/// The malformed DNC entries whose correction is the listed number `real`.
 fn malformed_entries(rows: &dyn RowsRead, site: &Site, real: E164) -> BTreeSet<E164> {
     let mut found = BTreeSet::new();
     let is_listed = |number: &E164| read_opt_out(rows, &site.tenant, *number).is_some();

@@ -11,8 +11,9 @@ use strowger_model::outbound::task::read_opt_out;
 use strowger_model::ports::RowsRead;
 pub use strowger_state::crm::FLAGGED;
 
-/// The numbers to add before this profile is written, including those that the customer already has. An import's
-/// entries are added again, so that they survive its undo; likewise those that an SMS START would remove.
+/// The numbers to add to the DNC list before this profile is written, including those already stored for the customer.
+/// Numbers listed only by an import or an SMS opt-out are added again, so that they stay listed if the import is undone
+/// or the customer texts START.
 pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
     if !forbids_calls(&profile.fields) {
         return Vec::new();

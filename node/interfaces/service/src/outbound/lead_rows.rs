@@ -47,7 +47,7 @@ pub struct LeadParser<'a> {
 }
 
 impl LeadParser<'_> {
-    /// A row with its lead data. `headings` gives the order of its columns.
+    /// Parses a row into a task with lead data. `headings` gives the order of the row's columns.
     pub fn lead(&self, mut line: api::TaskLine, headings: &[String]) -> Result<ParsedLead, String> {
         let mut input = line.lead.take().unwrap_or_default();
         let action = lead_action(&input)?;
@@ -104,7 +104,7 @@ impl LeadParser<'_> {
         Ok(ParsedLead { new: NewLead { task, lead, action }, warning })
     }
 
-    /// A plain task.
+    /// Parses a row into a task without lead data.
     pub fn task(&self, mut line: api::TaskLine) -> Result<NewTask, String> {
         let (numbers, _) = self.numbers(non_blank(line.number.take()))?;
         self.check(self.build(line, numbers.first().copied())?)
@@ -197,7 +197,7 @@ impl LeadParser<'_> {
         Ok(task)
     }
 
-    /// Checks what the commit would reject, so that a dry run reports it too.
+    /// Checks the references that the commit would reject, so that a dry run reports the same errors.
     fn check_references(&self, task: &NewTask) -> Result<(), String> {
         if let Some(agent) = task.agent.as_ref().filter(|agent| !self.site.agents.contains_key(*agent)) {
             return Err(format!("no such agent {agent}"));
@@ -211,7 +211,8 @@ impl LeadParser<'_> {
             .ok_or_else(|| "no phone number".to_owned())
     }
 
-    /// The customer with this number or address: the one with `id`, or else the only one for the campaign's client.
+    /// The customer with this number or e-mail address who is visible to the campaign's client. If several match, `id`
+    /// must select one of them.
     fn matching_customer(&self, id: Option<&str>, number: Option<E164>, data: &TaskData) -> Option<CustomerId> {
         let mut found = match number {
             Some(number) => customers_by_number(self.rows, &self.site.tenant, number),
@@ -266,7 +267,7 @@ fn column<'c>(columns: &'c BTreeMap<String, String>, name: &str) -> Option<&'c s
     found.map(|(_, text)| text.as_str())
 }
 
-/// `row_id` may be just a row number, so it identifies a lead only together with the name.
+/// Builds a lead's details. `row_id` may be just a row number, so it is combined with the name to identify the lead.
 fn lead_details(input: api::LeadRequest, row_id: Option<&str>, headings: &[String]) -> Lead {
     let part = |name| column(&input.columns, name).unwrap_or_default();
     let name = non_blank(input.name).unwrap_or_else(|| {
@@ -296,7 +297,8 @@ fn lead_details(input: api::LeadRequest, row_id: Option<&str>, headings: &[Strin
     }
 }
 
-/// False for an address such as the sales representative's, whose erasure must not delete the lead.
+/// True if a column holds the lead's own e-mail address. Other addresses, such as the sales representative's, are
+/// excluded so that erasing that person's data does not delete the lead.
 fn is_own_email(heading: &str) -> bool {
     let folded = fold(heading);
     let has_any = |keywords: &str| keywords.split(' ').any(|keyword| folded.contains(keyword));

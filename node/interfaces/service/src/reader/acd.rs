@@ -36,7 +36,7 @@ impl Reader {
         self.agent_row(self.agent()?.as_str())
     }
 
-    /// True for a queue that an agent serves, or that is in another principal's scope.
+    /// For an agent, true if the agent serves the queue. For any other principal, true if the queue is in scope.
     pub fn serves_queue(&self, site: &Site, queue: &QueueName) -> bool {
         match self.own_agent() {
             Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|served| served == queue),

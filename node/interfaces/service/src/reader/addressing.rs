@@ -45,7 +45,7 @@ impl Reader {
         self.require_level(3, "further recipients, forwards and quotations")
     }
 
-    /// The envelope of a draft, whose recipients stay as typed.
+    /// The envelope of a draft. Its recipients are stored as typed, without validation.
     pub fn draft_envelope(
         &self,
         row: &ConversationRow,
@@ -92,8 +92,9 @@ impl Reader {
         Ok(envelope)
     }
 
-    /// Validates addresses. A masked one resolves to its matches in `expected`, or else among the participants,
-    /// provided that it is listed once per match.
+    /// Validates recipient addresses, and unmasks masked ones by matching them against `expected`, or failing that
+    /// against the conversation's participants. A masked address that matches several addresses must be listed once for
+    /// each.
     fn resolve_recipients(
         &self,
         row: &ConversationRow,

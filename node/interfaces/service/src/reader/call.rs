@@ -103,7 +103,7 @@ impl Reader {
         Some(customer.profile.name).filter(|name| !name.is_empty())
     }
 
-    /// Starts a CDR search, within the scope whatever the filter says. Blocks.
+    /// Starts a CDR search. The filter's scope is replaced with the principal's. Blocks.
     pub fn search_cdrs(&self, mut filter: CdrSearchFilter, order: Order) -> CdrScan {
         filter.scope = self.scope.clone();
         CdrScan::begin(filter, order, self.rows())
@@ -126,7 +126,8 @@ impl Reader {
         }
         let station = (tenant.clone(), Extension::from(extension));
         let last = state.last_caller(&station);
-        // An agent sees no other number with this suffix, whereas a supervisor might mean a different one.
+        // Only agents may dial a masked number: they see no other number with this suffix, whereas a supervisor might
+        // mean a different one.
         let is_agent = matches!(self.scope, AccessScope::Agent(..));
         let last = last.filter(|last| !is_masked || is_agent && self.mask.redact_text(last) == to.as_str());
         last.map(str::to_owned).ok_or_else(|| {
@@ -138,7 +139,8 @@ impl Reader {
         })
     }
 
-    /// Refuses a forward that would make a route end at an external number, which only administrators may configure.
+    /// Refuses to forward an extension to an external number if a queue, number or IVR menu routes calls to it. Only
+    /// administrators may send such calls to external numbers.
     pub fn permit_forward(&self, action: &Action) -> Result<(), ApiError> {
         let (extension, numbers): (_, Vec<&String>) = match action {
             Action::ExtensionForward { extension, always, busy, no_answer, unreachable, .. } => {

@@ -47,7 +47,7 @@ impl Reader {
         })
     }
 
-    /// Checks a redirect, whisper or DTMF command beyond its grants.
+    /// Applies the extra checks that a redirect, whisper or DTMF command needs in addition to the token's grants.
     pub fn permit_call_control(&self, action: &Action) -> Result<(), ApiError> {
         match action {
             // Injected digits could enter PINs and feature codes on another party's behalf.

@@ -18,7 +18,7 @@ use crate::error::ApiError;
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
 impl Reader {
-    /// Like [`Self::inbox`], and keeps the inbox connected.
+    /// Like [`Self::inbox`], but also sends presence heartbeats so that the agent's inbox counts as connected.
     pub async fn follow_inbox(&self, id: AgentId, after: Option<String>) -> Result<api::AgentInbox, ApiError> {
         let ttl = if after.is_some() { STREAM_TTL } else { POLL_TTL };
         let mut poll = Box::pin(self.inbox(id.clone(), after));

@@ -60,8 +60,8 @@ impl Reader {
         conversation::act(&self.context, row.id, self.agent(), action).await.map(drop)
     }
 
-    /// Like `act`, but fails if an inbound message arrived after `seen`. One that races with the commit reopens the
-    /// conversation.
+    /// Like `act`, but fails if an inbound message arrived after the sequence number `seen`. If such a message races
+    /// with the commit, the conversation is reopened.
     pub async fn act_if_seen(
         &self,
         row: &ConversationRow,
@@ -174,8 +174,8 @@ impl Reader {
         conversation::download(&self.context, row.file.id).await
     }
 
-    /// The newest selected conversations below an id, with the closed ones if there is an index query for them.
-    /// `is_selected` runs under the state lock. Blocks.
+    /// The newest selected conversations with an id below `before`. Closed conversations are included only if `closed`
+    /// gives an index query for them. `is_selected` runs under the state lock. Blocks.
     pub fn conversations(
         &self,
         before: InteractionId,
@@ -204,7 +204,8 @@ impl Reader {
             (self.index(), Query::all([closed.unwrap_or(Query::Nothing), self.conversation_scope_query()]));
         for id in candidates(self.rows(), &index, Collection::Conversations, query, 0..before.0).map(InteractionId) {
             let row = read::conversation(self.rows(), id);
-            // Lower IDs started before this one closed, unless it is backdated by an import.
+            // Stop at a conversation that closed before the period, since all lower IDs started even earlier. Imported
+            // conversations are backdated, so this does not hold for them.
             if row
                 .as_ref()
                 .and_then(ConversationRow::closed)
@@ -226,7 +227,7 @@ impl Reader {
         Ok(found.iter().take(limit).map(|row| self.conversation(row)).collect())
     }
 
-    /// An agent's inbox. Long-polls while its version is `after`.
+    /// An agent's inbox. If its version still equals `after`, waits for a change (long polling).
     pub async fn inbox(&self, id: AgentId, after: Option<String>) -> Result<api::AgentInbox, ApiError> {
         let deadline = Instant::now() + TIMEOUT;
         let mut changes = self.context.conversations.subscribe(WakeTopic::Inbox(id.clone()));

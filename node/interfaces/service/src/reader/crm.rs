@@ -171,7 +171,8 @@ impl Reader {
         })
     }
 
-    /// Commits a change and renders the case, which may have left the scope, once it has this many notes.
+    /// Commits a change, waits until the stored case has at least `notes` notes, and renders it even if the change
+    /// moved it out of scope.
     pub async fn write_case(
         &self,
         command: Option<String>,
@@ -182,7 +183,7 @@ impl Reader {
         self.committed_case(reply, notes).await
     }
 
-    /// Renders the case of a commit's reply, once this node has that version and this many notes.
+    /// Renders the case that a commit returned, once this node has stored that version with at least `notes` notes.
     pub async fn committed_case(&self, reply: Reply, notes: usize) -> Result<api::Case, ApiError> {
         let tenant = self.tenant();
         let Reply::Case { id, version } = reply else {

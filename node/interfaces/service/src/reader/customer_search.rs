@@ -86,7 +86,7 @@ struct SearchScope {
     clients: BTreeSet<ClientName>,
     /// The call that the agent has answered.
     connected: Option<CallId>,
-    /// The client that controls the login, which then finds only that client's customers.
+    /// Set if the login belongs to a client. The search then finds only that client's customers.
     login_client: Option<ClientName>,
 }
 

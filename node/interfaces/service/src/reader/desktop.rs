@@ -174,7 +174,7 @@ impl Reader {
         let mut entries = index.entries().iter();
         let is_visible = faq_filter(&self.context, &site);
         let Some(entry) = entries.find(|entry| entry.question == question && is_visible(entry)) else {
-            // Otherwise text of any length would be replicated and stored.
+            // Reject unknown questions, so that arbitrary text of any length cannot be replicated and stored.
             return Err(invalid_body("no such FAQ entry".to_owned()));
         };
         let commit = self.propose(Some(id), CrmChange::FaqOpened(counter_key(entry)));
@@ -210,7 +210,7 @@ fn faq_filter(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool 
     move |entry: &FaqEntry| entry.client.as_ref().is_none_or(|client| clients.contains(client))
 }
 
-/// The key of an entry's view count. Clients may have the same question.
+/// The key of an entry's view counter. It includes the client, since several clients may have the same question.
 fn counter_key(entry: &FaqEntry) -> String {
     match &entry.client {
         Some(client) => format!("{client}\0{}", entry.question),

@@ -20,14 +20,15 @@ impl From<Arc<NodeContext>> for ApiState {
     }
 }
 
-/// All data, for a principal without a scope. Any other gets a 403.
+/// Extracts the full context for a principal with an unrestricted scope. Any other principal gets a 403.
 pub struct Unscoped(pub Arc<NodeContext>);
 
-/// All data, regardless of the principal. Its uses are listed, with reasons, in `docs/internals/extending.md`.
+/// Extracts the full context without checking the principal's scope. Its uses are listed, with reasons, in
+/// `docs/internals/extending.md`.
 pub struct Bypass(pub Arc<NodeContext>);
 
 impl Bypass {
-    /// Escapes a reader's scope.
+    /// Returns a reader's underlying context, bypassing its scope.
     pub fn from_reader(reader: &Reader) -> Arc<NodeContext> {
         Arc::clone(&reader.context)
     }

@@ -24,7 +24,8 @@ type LiveAgents = LiveTable<TenantKey<AgentId>>;
 impl Reader {
     /// An [`api::LiveChanges`] as JSON.
     ///
-    /// An unboxed future, and the serialisers of its rows, would be compiled in the less optimised HTTP crate.
+    /// The future is boxed so that it and its row serialisers are compiled in this crate rather than in the less
+    /// optimised HTTP crate.
     #[inline(never)]
     pub fn live_changes<'a>(
         &'a self,
@@ -79,7 +80,8 @@ impl Reader {
         self.complete_dashboard(live.dashboard.clone(), selected).await
     }
 
-    /// The position advances last, so the next request repeats the work of a cancelled one.
+    /// Renders the stale agent rows again. The journal position is updated last, so that if this request is cancelled,
+    /// the next one repeats the work.
     async fn refresh_agents(&self, live: &mut LiveAgents, frame: &Frame) -> Result<(), ApiError> {
         let mut agents = Vec::new();
         let position = {

@@ -1,7 +1,8 @@
-//! The [`Reader`]: a handler's only access to data, scoped to its principal and masked.
+//! The [`Reader`], through which a handler accesses all data. It restricts the data to the principal's scope and
+//! applies masking.
 //!
-//! No public method hands out the [`NodeContext`], the [`State`] or the store. `rules` decides which rows are visible
-//! and `rows` reads them. The domain files render visible rows, and compute aggregates within the scope.
+//! No public method exposes the [`NodeContext`], the [`State`] or the store. The `rules` module decides which rows are
+//! visible, and `rows` reads them. The other modules render visible rows and compute aggregates within the scope.
 
 mod acd;
 pub mod addressing;
@@ -55,7 +56,7 @@ pub use self::extract::{ApiState, Bypass, Unscoped};
 pub use self::search::{SearchCursor, SearchRequest};
 pub use self::writable_call::WritableCall;
 
-/// Reads on behalf of a principal, to which it dereferences.
+/// Reads data on behalf of a principal. Dereferences to that [`Principal`].
 #[derive(Clone)]
 pub struct Reader {
     pub(crate) context: Arc<NodeContext>,
@@ -126,7 +127,7 @@ impl Reader {
         self.context.permit_resources(self, resources)
     }
 
-    /// Counts and returns a 403.
+    /// Returns a 403 error, and counts it as a forbidden request.
     pub fn forbid(&self, reason: &str) -> ApiError {
         self.context.forbid(self, reason)
     }

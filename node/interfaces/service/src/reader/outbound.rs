@@ -89,7 +89,8 @@ impl Reader {
         lists.filter(|list| list.name == name && self.scope.can_view_list(&site, list)).last().cloned()
     }
 
-    /// True if an import would extend a list from before the campaign came into scope.
+    /// True if the name belongs to a list that the principal cannot see, because it predates the campaign coming into
+    /// scope. An import must not extend such a list.
     pub fn is_list_name_taken(&self, site: &Site, campaign: &CampaignName, name: &str) -> bool {
         let state = self.state();
         state.list_named(&site.tenant, campaign, name).is_some_and(|list| !self.scope.can_view_list(site, list))

@@ -17,7 +17,8 @@ use crate::error::ApiError;
 use crate::view;
 
 impl Reader {
-    /// Renders a review. Calibrators see only their own scores, and readers no replies.
+    /// Renders a review. During calibration, the principal sees only their own evaluations and comments. The reader
+    /// role sees no replies.
     pub fn review(&self, row: &ReviewRow) -> api::ReviewDetail {
         let mut detail = view::quality::detail(&self.site().unwrap_or_default(), row);
         detail.playable = self.review_recording(row).is_ok();
@@ -42,7 +43,8 @@ impl Reader {
     /// parts of the call.
     pub fn review_recording(&self, review: &ReviewRow) -> Result<RecordingRow, ApiError> {
         let agent_may_play = |recording: &RecordingRow| {
-            // Access follows the current configuration, unlike the criteria.
+            // Playback permission follows the current scorecard, whereas the review's criteria are those stored with
+            // it.
             let site = self.site().unwrap_or_default();
             let scorecard = site.quality.scorecards.get(&review.scorecard).unwrap_or(&review.form);
             let cdr = read_cdr(self.rows(), recording.call);

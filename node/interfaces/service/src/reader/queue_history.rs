@@ -18,8 +18,8 @@ impl Reader {
         Self { served, ..self.clone() }
     }
 
-    /// Finds a conversation for reading, with the reader for its messages and attachments. Unless it is the agent's
-    /// current work, the access is audited, at most once an hour.
+    /// Finds a conversation, and returns it with a reader that can access its messages and attachments. If an agent
+    /// opens one that is not their current work, the access is audited, at most once an hour.
     pub async fn open_conversation(&self, id: &str) -> Result<(Self, ConversationRow), ApiError> {
         let reader = self.with_queue_history();
         let row = reader.find::<ConversationRow>(id)?;
@@ -36,8 +36,8 @@ impl Reader {
         Ok((reader, row))
     }
 
-    /// Audits the ids that a search returns, over several entries if they exceed one. The search text is left out,
-    /// because erasure could not recognise a part of a name.
+    /// Writes the ids that a search returned to the audit trail, split over several entries if necessary. The search
+    /// text is omitted, because it may be a partial name that a later erasure could not recognise.
     pub async fn audit_results(&self, found: &[&str]) -> Result<(), ApiError> {
         let mut ids = String::new();
         for id in found {

@@ -23,7 +23,8 @@ impl Reader {
         self.permit_recipient(&clients, &owner.to_string())
     }
 
-    /// Refuses a scoped principal's case for a client other than that of its call, or of the current work.
+    /// Checks that a scoped principal may assign a case to this client: it must be the client of the call or, if there
+    /// is none, of the principal's current work.
     pub fn permit_client(&self, client: &ClientName, call: Option<CallId>) -> Result<(), ApiError> {
         if self.scope.is_unrestricted() {
             return Ok(());

@@ -42,8 +42,8 @@ impl Reader {
         })
     }
 
-    /// Passes `read` the candidates for a query below an id, newest first. A hidden one yields only its id, as a
-    /// cursor. Blocks.
+    /// Passes `read` the recordings that the index query selects below the id `before`, newest first. A recording that
+    /// is out of scope yields only its id, for use as a cursor. Blocks.
     pub fn recordings<T>(
         &self,
         query: Query,

@@ -46,7 +46,7 @@ pub trait DiskRow: Serialize + DeserializeOwned + 'static {
     const TABLE: &'static Declaration<Self>;
     const RULE: VisibilityRule<Self>;
 
-    /// Hides what the response filter, which masks phone numbers, cannot recognise.
+    /// Masks data that the response filter does not cover, since that filter only recognises phone numbers.
     fn mask(&mut self, _: &Mask) {}
 }
 
@@ -158,7 +158,7 @@ identified! {
 }
 
 impl Reader {
-    /// Applies a row's rule and mask.
+    /// Returns the row, masked, if its visibility rule allows the principal to see it.
     pub(super) fn admit_at<R: DiskRow>(&self, key: &[u8], mut row: R) -> Option<R> {
         let is_visible = match R::RULE {
             VisibilityRule::If(predicate) => predicate(self, &row),

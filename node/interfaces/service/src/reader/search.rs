@@ -164,7 +164,8 @@ impl Search<'_> {
             };
             if let Some(hit) = row.hit.filter(|_| self.request.period.contains(&row.at)) {
                 if hits.len() == self.request.limit {
-                    // The positions of other candidates would reveal that hidden rows match.
+                    // Use the positions of listed hits only: those of other candidates would reveal that hidden rows
+                    // match.
                     break Some(listed);
                 }
                 hits.push(SearchHit { at: row.at.into(), ..hit });
@@ -189,7 +190,8 @@ impl Search<'_> {
         self.request.kinds.contains(&kind)
     }
 
-    /// A scoped login sees a contact history only while it serves the customer, and must name them.
+    /// Whether to search contact histories. A scoped login may see one only while serving that customer, so its request
+    /// must name the customer.
     fn wants_contacts(&self) -> bool {
         self.wants(SearchKind::Note)
             && (self.reader.scope.is_unrestricted() || self.request.customer.is_some())
@@ -204,7 +206,7 @@ impl Search<'_> {
         examine: impl Fn(u64) -> Option<(TimeMs, Option<SearchHit>)> + 's,
     ) -> Source<'s> {
         let before = u64::try_from(before).unwrap_or(u64::MAX);
-        // The demo backdates cases, so their ids say nothing about their time.
+        // The demo data has backdated cases, so case ids cannot be bounded by time.
         let range = if collection == Collection::Cases { 0..before } else { self.ids.start..self.ids.end.min(before) };
         let ids = candidates(self.reader.rows(), &self.index, collection, query, range);
         Box::new(ids.filter_map(move |id| examine(id).map(|(at, hit)| Candidate { at, position: id.into(), hit })))
@@ -228,7 +230,8 @@ impl Search<'_> {
         self.request.customer.as_ref().map(|id| self.reader.customer_query(id)).unwrap_or_default()
     }
 
-    /// A result without its text; `None` unless it passes the filters. The first queue and agent are shown.
+    /// Builds a search hit without a snippet; `None` unless it passes the queue, agent and customer filters. The hit
+    /// shows the first queue and agent.
     fn filtered_hit(
         &self,
         kind: SearchKind,
@@ -327,7 +330,7 @@ impl Search<'_> {
         let kind = if is_note { SearchKind::Note } else { SearchKind::Call };
         let mut hit = self.attributed_hit(kind, row.call.to_string(), row.attribution(), row.customer.as_ref())?;
         let (index, snippet) = snippet.unzip();
-        // In the order of `call_notes`.
+        // `index` counts non-empty notes, in the same order as `call_notes`.
         let mut non_empty = row.summary.notes.iter().filter(|note| !note.text.is_empty());
         if let Some(agent) = index.and_then(|index| non_empty.nth(index)?.agent.as_ref()) {
             hit.agent = Some(agent.to_string());
@@ -449,7 +452,8 @@ impl Search<'_> {
         Some(Box::new(rows.take_while(|row| row.at >= self.request.period.start)))
     }
 
-    /// A note is listed with its call or conversation for as long as that exists.
+    /// The search hit for a contact history note. It is skipped while its call or conversation still exists, since the
+    /// note is listed there.
     fn contact(&self, row: Interaction) -> Option<SearchHit> {
         let is_duplicate = match row.call {
             Some(call) => self.reader.row::<CdrRow>(call).is_some(),

@@ -181,7 +181,8 @@ impl Reader {
     }
 }
 
-/// An invitation lets its holder act as the user, so a shared queue or a temporary assignment is not enough.
+/// True if the principal may manage this user or token. An invitation lets its holder act as the user, so all of an
+/// agent's queues, including temporary assignments, must be in scope.
 pub(super) fn can_manage(state: &State, principal: &Principal, access: &TokenSpec) -> bool {
     if principal.scope.is_client_scope() && principal.scope.client() != access.client.as_ref() {
         return false;

@@ -1,4 +1,4 @@
-//! Full-text search, and the candidates that filtered lists take from the search index.
+//! Full-text search, and the search index lookups that select candidate rows for filtered lists.
 
 pub mod terms;
 
@@ -17,7 +17,7 @@ use crate::security::access_scope::AccessScope;
 /// Candidates per index lookup.
 const PAGE: usize = 256;
 
-/// The calls and conversations that a scope may include.
+/// The index query that selects the calls and conversations which may be in scope.
 pub(crate) fn scope_query(scope: &AccessScope) -> Query {
     scope_attribute(scope).map_or(Query::Everything, |(field, values)| Query::one_of(field, values))
 }
@@ -42,7 +42,8 @@ pub(crate) fn customer_query(rows: &dyn RowsRead, tenant: &TenantId, id: &Custom
     Query::one_of(Field::Customer, former.iter().map(|row| &row.from).chain([id]))
 }
 
-/// The ids that may match, newest first. Where the index cannot answer, it continues with every stored id. Blocks.
+/// The ids that may match a query, newest first. If the index cannot answer, falls back to all remaining stored ids.
+/// Blocks.
 pub(crate) fn candidates<'a>(
     rows: &'a dyn RowsRead,
     index: &'a SearchIndex<'_>,

@@ -11,9 +11,9 @@ use strowger_platform::masking::Mask;
 
 use crate::call::cdr_search::facets;
 
-/// Fewer digits are matched as a whole word.
+/// Minimum number of digits for matching part of a number. Shorter terms match only whole words.
 const PART_DIGITS_MIN: usize = 3;
-/// A number loses its country code or trunk prefix only if this many digits remain.
+/// The country code or trunk prefix is stripped from a number only if at least this many digits remain.
 const NATIONAL_DIGITS_MIN: usize = 6;
 /// Characters in a snippet, and how many of them precede the match.
 const SNIPPET_CHARS: usize = 120;
@@ -52,7 +52,7 @@ impl SearchTerm {
         parts.iter().filter_map(term).collect()
     }
 
-    /// The rows that may have this term in a zone.
+    /// The index query for the rows that may contain this term in the given zone.
     pub(crate) fn index_query(&self, zone: Zone, mask: &Mask) -> Query {
         match &self.digits {
             _ if may_be_masked(&self.phrase, mask) => Query::Everything,
@@ -73,7 +73,7 @@ impl SearchTerm {
     }
 }
 
-/// The rows whose text may have a phrase, as a login with this mask sees it.
+/// The index query for the rows whose text may contain a phrase after this mask is applied.
 pub fn phrase_query(phrase: &Phrase, mask: &Mask) -> Query {
     match may_be_masked(phrase, mask) {
         true => Query::Everything,

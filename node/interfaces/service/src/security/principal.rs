@@ -252,7 +252,8 @@ impl NodeContext {
         // For a client, each operation reports other clients' calls as not found. A 403 here would reveal that the call
         // exists.
         let is_checked_later = principal.scope.is_client_scope() && kind == "calls";
-        // `queue show` is a team lead's only operation on a queue, and selects from the monitored ones.
+        // `queue show` is a team lead's only operation on a queue, and its handler already limits it to the queues that
+        // the lead monitors.
         let is_monitoring = principal.scope.teams().is_some() && path == "/v1/queues/{name}";
         if !is_checked_later && !is_monitoring {
             let resources = params.iter().map(|(_, value)| (kind, value.as_str()));
@@ -320,7 +321,8 @@ impl NodeContext {
             || matches!(principal.author, Author::Token(id) if self.state.read().tokens.get(&id).is_some_and(|row| row.auto_answer))
     }
 
-    /// A call in scope may ring a phone outside it, so a scoped token has to name the leg.
+    /// True if the principal may auto-answer this leg. A call that is in scope may ring a phone that is not, so a
+    /// scoped token must name a leg whose extension is in scope.
     fn may_answer_leg(&self, principal: &Principal, call: Option<&str>, leg: Option<&str>) -> bool {
         let is_in_scope = || {
             let state = self.state.read();
@@ -436,7 +438,8 @@ fn principal_from_token(state: &State, row: &TokenRow) -> Principal {
         name: row.label(),
         role: row.spec.role,
         scope: AccessScope::for_token(state, row),
-        // A client's reader also gets its cases and recordings.
+        // Content is hidden from readers, except from a client's reader, who may see that client's cases and
+        // recordings.
         mask: Mask::for_role(state, row.spec.role)
             .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),
     }

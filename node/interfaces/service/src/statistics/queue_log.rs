@@ -1,7 +1,8 @@
-//! Asterisk's `queue_log` format, derived from CDRs and agent events. Call lines come from the counted statistics
-//! events, so both agree.
+//! Exports Asterisk's `queue_log` format from CDRs and agent events. Call lines are built from the same events as the
+//! statistics, so the two agree.
 //!
-//! A line has the time of the commit that determined it, so consecutive exports join into one ordered log.
+//! Each line is timestamped with the commit that produced it, so consecutive exports can be concatenated into one
+//! ordered log.
 
 mod snapshot;
 
@@ -51,7 +52,7 @@ pub struct Export {
     pub live: Vec<CdrRow>,
     /// Identify members by name instead of by interface.
     pub use_names: bool,
-    /// The period selects calls by their end, with all their lines.
+    /// If true, exports all lines of the calls that ended in the period, instead of the lines that fall within it.
     pub whole_calls: bool,
     pub principal: Principal,
     pub site: Arc<Site>,
@@ -106,7 +107,8 @@ impl Export {
     fn entries(&self, rows: &dyn RowsRead, ended: Range<TimeMs>) -> Result<Vec<QueueEntry>, ApiError> {
         let mut next = ended_since(rows, ended.start, 0..u64::MAX);
         let end = ended_before(rows, ended.end, next..u64::MAX);
-        // These may have ended since the snapshot.
+        // Skip the CDRs of calls that were live in the snapshot and have ended since, so that they are not exported
+        // twice.
         let live: BTreeSet<_> = self.live.iter().map(|cdr| cdr.call).collect();
         let mut entries = Vec::new();
         while entries.len() <= CALLS_MAX {
@@ -173,8 +175,8 @@ impl Export {
         Some(QueueEntry { queue: queue.clone(), wait: entered.at..cdr.ended_at, lines })
     }
 
-    /// Sign-ins, temporary assignments and pauses. Events name only the new state, so those before the period are read
-    /// as well.
+    /// The lines for sign-ins, temporary assignments and pauses. An event carries only the new state, so events before
+    /// the period are read too, to find the previous state.
     fn agent_lines(&self, rows: &dyn RowsRead, checkpoint: &Mutex<MemberCheckpoint>) -> Vec<Line> {
         let saved = Some(checkpoint.lock().clone()).filter(|saved| saved.latest < self.period.start);
         let MemberCheckpoint { mut after, mut latest, mut members } = saved.unwrap_or_default();
@@ -334,7 +336,8 @@ fn caller(cdr: &CdrRow) -> (String, &str) {
     (id, number)
 }
 
-/// The event for an overflow. The key of EXITWITHKEY is not stored.
+/// The `queue_log` event for an overflow. The key field of EXITWITHKEY is left empty, because the DTMF digit is not
+/// stored.
 fn overflow_event(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
     let exit = cdr.exits.iter().find(|exit| exit.at == at && exit.queue == *queue);
     match exit.map(|exit| exit.cause) {
@@ -390,8 +393,9 @@ fn connect_and_end_events(
     ]
 }
 
-/// When the end of a conversation was committed; a leg's own end is backdated to its BYE. Talk time is counted at a
-/// transfer or at the end of the call, which a survey postpones.
+/// When the end of a conversation was committed. The leg's end time cannot be used, because it is backdated to the BYE.
+/// This is the time at which talk time was counted (at a transfer or the end of the call), or the start of a survey if
+/// that came first.
 fn completion_committed_at(cdr: &CdrRow, answer: &CountedEvent, left_at: TimeMs) -> TimeMs {
     let counted = cdr
         .counted
@@ -406,7 +410,7 @@ fn completion_committed_at(cdr: &CdrRow, answer: &CountedEvent, left_at: TimeMs)
         .unwrap_or(cdr.ended_at)
 }
 
-/// Fills in the positions. CDRs have none, so they follow from the order of arrival.
+/// Fills in the queue positions. CDRs do not store them, so they are derived from the order of arrival.
 fn with_positions(mut entries: Vec<QueueEntry>) -> Vec<Line> {
     entries.sort_by_key(|entry| entry.wait.start);
     let (mut lines, mut waiting) = (Vec::new(), BTreeMap::<QueueName, Vec<TimeMs>>::new());

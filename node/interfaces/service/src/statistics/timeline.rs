@@ -20,7 +20,8 @@ pub(crate) fn call_waits(cdr: &CdrRow) -> Vec<QueueWait<'_>> {
     queue_waits(cdr.counted.iter().filter_map(|event| Some((event.at, event.queue.as_ref()?, event.event))))
 }
 
-/// The waits of a chat. A return to the same queue is not counted, so it is known only while it lasts.
+/// The queue waits of a chat. A return to the same queue produces no statistics event, so that wait is known only while
+/// it is in progress.
 pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
     let mut waits = queue_waits(row.counts.counted_events.iter().filter_map(|(at, subject, event)| match subject {
         Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *event)),

@@ -1,7 +1,8 @@
-//! Deletes the archive objects of deleted recordings, on the leader. A tombstone stays until every version is gone.
+//! Deletes the archived objects of deleted recordings. Runs on the leader. An object's tombstone is kept until all
+//! versions of the object are deleted.
 //!
-//! Object Lock may keep any number of objects for years. They wait here, so that they neither fill the runner's window
-//! nor run out of attempts.
+//! S3 Object Lock can block the deletion of any number of objects for years. This module tracks their retries itself,
+//! so that they neither occupy the job runner's slots nor exhaust its retry limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,11 +32,11 @@ pub(super) struct Deletions {
     sweep: Mutex<Sweep>,
 }
 
-/// The cyclic scan of the tombstones.
+/// The state of the repeating scan of the tombstone table.
 #[derive(Default)]
 struct Sweep {
     cursor: Option<Vec<u8>>,
-    /// The attempts of each locked object, and when its next one is due.
+    /// For each locked object, the number of deletion attempts and the time of the next one.
     locked: BTreeMap<String, (u32, Instant)>,
     /// The log index of the last manual retry, which makes all locked objects due.
     probe_index: u64,
@@ -71,7 +72,8 @@ impl Queue for Deletions {
         let jobs = names
             .filter(|name| sweep.locked.get(*name).is_none_or(|(_, due)| *due <= now))
             .map(Job::for_deletion)
-            // The runner loads open rows itself, and a dead letter keeps its tombstone.
+            // Skip items that have a job row: the runner loads pending ones itself, and dead-lettered ones must not be
+            // requeued just because their tombstone remains.
             .filter(|job| !fetch.contains(&job.item) && id.row(&*rows, &job.item).is_none());
         let mut batch = fetch.batch(jobs);
         batch.next_fetch_in = (!is_idle).then_some(PAGE_INTERVAL);

@@ -1,5 +1,6 @@
-//! The head of a timeline: its base backups and the end of its log. It is written after the objects that it covers, so
-//! a lost tail is detectable. Its field names are part of the archive format.
+//! The head object of a timeline, which lists its base backups and the end of its log. It is written after the objects
+//! that it covers, so missing segments at the end of the log can be detected. Its field names are part of the archive
+//! format.
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::Build;
@@ -9,11 +10,11 @@ use strowger_model::time::TimeMs;
 
 pub(super) const FORMAT: u32 = 1;
 
-/// A state that a replay must reproduce.
+/// The index, time and hash of the state after a log entry. A replay must reproduce it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Checkpoint {
     pub(super) index: u64,
-    /// Cluster time, which can step either way.
+    /// Cluster time, which can jump forwards or backwards.
     pub(super) at: TimeMs,
     /// The first half of the state hash.
     pub(super) hash: u64,
@@ -31,7 +32,7 @@ pub(super) struct Base {
     pub(super) point: Checkpoint,
     /// Distinguishes base backups of the same entry. Increases within a timeline.
     pub(super) id: u64,
-    /// The number of objects with rows.
+    /// The number of objects that hold its rows.
     pub(super) parts: u64,
     pub(super) node: u64,
     pub(super) build: Build,
@@ -79,8 +80,8 @@ impl Head {
         self.bases.iter().find(|base| base.point.index >= gap_end)
     }
 
-    /// Drops the base backups that the window no longer needs. Running time and retention time must both agree, so a
-    /// wrong clock can only delay it.
+    /// Drops the base backups that the recovery window no longer needs. A backup must be old enough by both running
+    /// time and retention time, so a wrong clock can delay its expiry but never hasten it.
     pub(super) fn expire(&mut self, retention_now: TimeMs, retain_ms: u64) {
         let precedes_window = |base: &Base| {
             self.running_ms.saturating_sub(base.running_ms) >= retain_ms

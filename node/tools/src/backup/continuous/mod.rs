@@ -1,7 +1,8 @@
-//! Continuous backup and point-in-time recovery: daily base backups, and the log between them.
+//! Continuous backup and point-in-time recovery: daily base backups, and the Raft log between them.
 //!
-//! One node writes the archive, and the others watch its head and take over when it stalls. Only committed entries are
-//! archived, and object names derive from their content, so two writers at once waste work but do no harm.
+//! One node writes the archive. The others watch the archive's head object, and take over when it stops advancing. Only
+//! committed entries are archived, and object names derive from their content, so two concurrent writers waste work but
+//! do no harm.
 
 mod attachments;
 mod audio;

@@ -14,7 +14,7 @@ pub(super) const REMEDY: &str = "check the backup storage, and that [backup] nam
 /// Dropping the oldest samples can only overstate the lag.
 const SAMPLES_MAX: usize = 64;
 
-/// Timestamped samples of the applied index that are not archived yet.
+/// Timestamped samples of the applied log index, kept until the archive has reached them.
 #[derive(Default)]
 pub(super) struct Samples(VecDeque<(Instant, u64)>);
 
@@ -48,7 +48,8 @@ pub(super) fn lag_max(interval: Duration) -> Duration {
     Duration::from_secs(10) + 5 * interval
 }
 
-/// Runs concurrently with the writer, which may hang in a request. `failure` is the writer's last error.
+/// Raises or clears the lag alarm. It runs alongside the writer, because the writer may hang in a storage request.
+/// `failure` is the writer's last error.
 pub(super) async fn run(context: &NodeContext, interval: Duration, failure: &watch::Sender<Option<String>>) {
     let mut changes = context.continuous_backup.subscribe();
     loop {

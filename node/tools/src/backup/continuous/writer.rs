@@ -1,6 +1,7 @@
-//! Ships the log to the archive, and decides which node does.
+//! Ships the Raft log to the archive, and decides which node is the writer.
 //!
-//! The head names the writer. It need not be the leader, which may run an older release or be cut off from the store.
+//! The head object records the current writer. The writer need not be the Raft leader, because the leader may run an
+//! older release or be unable to reach the storage.
 
 use std::io;
 use std::sync::Arc;
@@ -50,7 +51,8 @@ pub async fn run(context: Arc<NodeContext>, settings: Settings) {
             let has_window = writer.seen.0.as_ref().and_then(Head::window_start).is_some();
             let pause = if has_window || result.is_err() { interval } else { STARTUP_INTERVAL };
             failure.send_replace(result.err().map(|error| error.to_string()));
-            // An import can fill the log, and have it purged, within one interval.
+            // A bulk import can fill the log and trigger a purge within one interval, so start the next round early if
+            // the log grows fast.
             let is_large = || context.cluster.log_bytes_written() - written >= limits::PART_BYTES as u64;
             let _ = tokio::time::timeout_at(started + pause, context.cluster.wait_until(is_large)).await;
         }
@@ -97,7 +99,8 @@ impl Writer {
         let (now, stats) = (context.now(), cluster.stats());
         let is_current = cluster.lease_valid() && stats.applied >= stats.last_log;
         let point = Checkpoint::from_meta(&context.state.read().meta);
-        // The state of an entry that fails halfway must not become a checkpoint.
+        // Wait until the entry is fully applied, so that the state left by a half-applied entry never becomes a
+        // checkpoint.
         if point.index == 0 || !cluster.wait_applied(point.index).await {
             return Ok(());
         }
@@ -115,7 +118,8 @@ impl Writer {
             Some(head) if !has_forked => head,
             ended => self.begin_timeline(ended, point).await?,
         };
-        // Without quorum, the last entries are still shipped. Then the head stalls, so that another node takes over.
+        // A writer without quorum still ships its remaining entries. It then stops updating the head, so that another
+        // node takes over.
         if point.index < head.point.index || point.index == head.point.index && !is_current && head.serial > 0 {
             return Ok(());
         }
@@ -169,7 +173,7 @@ impl Writer {
         Ok(ids.is_some_and(|(ours, archived)| ours != archived))
     }
 
-    /// Leaves the objects of earlier timelines untouched.
+    /// Starts a new timeline, leaving the objects of earlier timelines untouched.
     async fn begin_timeline(&mut self, ended: Option<Head>, point: Checkpoint) -> io::Result<Head> {
         self.resign();
         let earlier = self.archive.run(move |archive| {

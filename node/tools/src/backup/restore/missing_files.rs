@@ -1,4 +1,5 @@
-//! Files that a backup lacks, although its rows refer to them. A restore drops them only with `--allow-missing`.
+//! Detects files that a backup's rows refer to but that the backup does not contain. A restore proceeds without them
+//! only with `--allow-missing`.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -17,7 +18,8 @@ use crate::backup::{Manifest, attachments};
 /// The maximum number of losses listed in an error. The rest are only counted.
 const LISTED_LOSSES_MAX: usize = 20;
 
-/// Describes the attachments and voicemail that a verified snapshot backup lacks. Call recordings are optional in it.
+/// Describes the attachments and voicemail that are missing from a verified snapshot backup. Call recordings are not
+/// checked, because they are optional in a snapshot.
 pub(super) fn in_snapshot(manifest: &Manifest, from: &Path) -> io::Result<Vec<String>> {
     let packed = attachments::list(manifest, from)?;
     let audio: BTreeSet<&String> = manifest.voicemails().map(|file| &file.path).collect();
@@ -40,7 +42,7 @@ pub(super) fn in_snapshot(manifest: &Manifest, from: &Path) -> io::Result<Vec<St
     Ok(losses)
 }
 
-/// Fails with `code` if there are losses, or lists them all if the operator accepts them.
+/// Fails with `code` if any file is missing. With `--allow-missing`, prints a warning for each one instead.
 pub(super) fn accept(options: &RestoreOptions, code: &'static str, losses: &[String]) -> Result<(), OperatorError> {
     if options.allow_missing {
         for loss in losses {

@@ -163,8 +163,9 @@ impl Layout {
         (damage.map(|gap| gap.samples).sum::<u64>() * 1_000).div_ceil(RATE)
     }
 
-    /// Marks audio that was `recorded` but that no node lists, such as a chunk with a corrupt header. Its position
-    /// is known only if a pause has its length; otherwise the mark is at the end.
+    /// Marks as damaged any of the `recorded` samples that no node lists, such as a chunk with a corrupt header. If an
+    /// apparent pause has the missing length, it is taken to be the damage; otherwise the position is unknown and the
+    /// mark goes at the end.
     fn mark_shortfall(&mut self, recorded: u64) {
         let samples = recorded.saturating_sub(self.chunks.iter().map(|chunk| chunk.samples).sum());
         if samples == 0 || self.chunks.is_empty() {

@@ -1,6 +1,6 @@
-//! The recording catalog: each row holds a recording's existence, its key and its replica locations.
+//! The recording catalog. Each recording has a row that holds its encryption key and its replica locations.
 //!
-//! The audio key is stored only in the row, so audio without a row cannot be decrypted.
+//! The key is stored only in the row, so audio without a row cannot be decrypted.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -62,7 +62,8 @@ impl ChunkHeader {
     }
 }
 
-/// Also covers the recording ID, so that a chunk cannot be mistaken for one from another call.
+/// The checksum of a chunk. It also covers the recording ID, so that a chunk cannot be mistaken for one from another
+/// call.
 fn checksum(recording: RecordingId, fields: &[u8], audio: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&recording.0.to_be_bytes());

@@ -81,17 +81,19 @@ pub const SCRUB_PAUSE_FACTOR: u32 = 50;
 /// Caps the pause, because the machine may have stalled during the step.
 pub const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Attachment data per peer request. One is in flight per transfer, so little is ever queued ahead of a log entry.
+/// Attachment bytes per peer request. Each transfer has only one request in flight, so little data is ever queued ahead
+/// of a Raft log entry.
 pub const ATTACHMENT_CHUNK_BYTES: u64 = 128 << 10;
 
-/// After this time without a piece, the transfer starts over from another node.
+/// Timeout for one attachment chunk, after which the transfer restarts from another node.
 pub const ATTACHMENT_CHUNK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The pause between the pieces of a replica. It leaves the thread that also carries Raft mostly idle, and limits a
-/// transfer to about 30 MB/s.
+/// The pause between the chunks of an attachment replica. It leaves the thread that also carries Raft traffic mostly
+/// idle, and limits a transfer to about 30 MB/s.
 pub const ATTACHMENT_CHUNK_PAUSE: Duration = Duration::from_millis(3);
 
-/// An attachment is synced after each chunk of this size, because an fsync of the Raft log queues behind it.
+/// An attachment file is synced after each chunk of this size, because an fsync of the Raft log has to wait for any
+/// sync in progress.
 pub const ATTACHMENT_SYNC_BYTES: usize = 512 << 10;
 
 /// After this delay an upload also sends a replica to the next voter, in case one hangs.

@@ -14,7 +14,8 @@ use crate::recording::catalog::Catalog;
 use crate::recording::writer::Recordings;
 use crate::recording::{chunk, limits};
 
-/// False if this node should have all audio of the recording, lacks some, and cannot get it.
+/// Verifies and repairs the local replica. Returns false if this node should have all the audio of the recording, but
+/// some is missing or corrupt and cannot be fetched.
 pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: RecordingId) -> bool {
     let node = catalog.cluster.node();
     let expected = || {
@@ -45,7 +46,7 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
             let store = recordings.store();
             match local.first() {
                 Some((_, slot)) => store.replace(id, *slot, &chunk)?,
-                // Its header is damaged too.
+                // The chunk is not listed locally because its header is damaged too, so append it.
                 None if recordings.has_disk_space() => store.add(id, &chunk)?,
                 None => return Err(std::io::ErrorKind::StorageFull.into()),
             }

@@ -17,7 +17,8 @@ use strowger_platform::secrets::AudioKey;
 
 use crate::recording::chunk::{self, ChunkHeader};
 
-/// Files whose log indexes differ only in this many low bits share a directory: a few days on a busy system.
+/// Files whose log indexes differ only in this many low bits share a directory, which thus covers a few days on a busy
+/// system.
 const DIR_BITS: u32 = 20;
 const SLOT_BYTES: u64 = chunk::MAX_BYTES as u64;
 
@@ -26,7 +27,7 @@ pub trait FileId: Copy + std::fmt::Display {
     /// The subdirectory of the data directory.
     const DIRECTORY: &'static str;
 
-    /// The log entry that minted it.
+    /// The index of the log entry that allocated the id.
     fn log_index(self) -> u64;
 }
 

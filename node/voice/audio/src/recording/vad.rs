@@ -1,7 +1,8 @@
 //! Voice activity detection for voicemail and IVR recordings.
 //!
-//! A fixed threshold cannot separate a quiet talker from a noisy line. Noise and hum are stationary, though, so speech
-//! is whatever rises above the recording's own noise floor for a syllable. Ambiguous audio counts as speech.
+//! A fixed threshold cannot separate a quiet talker from a noisy line. Noise and hum are stationary, though, so audio
+//! counts as speech if it stays above the recording's own noise floor for the length of a syllable. Ambiguous audio
+//! counts as speech.
 
 use strowger_media::RecordingChunk;
 use strowger_model::ids::RecordingId;
@@ -17,11 +18,12 @@ const AUDIBLE: f64 = 25.0;
 const LOUD: f64 = 1e6;
 /// Speech exceeds the noise floor by this power ratio, 4 dB.
 const MARGIN: f64 = 2.5;
-/// Frames in a syllable, of which one may be lost or weak. A click is shorter.
+/// The length of a syllable in frames, one of which may be lost or weak. Clicks are shorter and are therefore ignored.
 const SYLLABLE: usize = 5;
-/// Audible frames needed to estimate a noise floor: more than a single word has.
+/// The number of audible frames needed to estimate the noise floor. It exceeds the length of a single word.
 const FLOOR_FRAMES: usize = 100;
-/// Recording starts and stops slightly out of step with the commits. More missing audio than this could contain a word.
+/// How many samples may be missing from a complete recording. Some always are, because recording starts and stops
+/// slightly out of step with the Raft commits, but a longer gap could contain a word.
 const MISSING_MAX: u64 = RATE / 2;
 
 /// What a recording contains.
@@ -91,7 +93,8 @@ impl Detector {
             .any(|frames| frames.iter().filter(|power| **power > threshold).count() >= SYLLABLE - 1)
     }
 
-    /// The 20th percentile. Digital silence and its edges are left out: packet loss and DTX say nothing about the line.
+    /// Estimates the noise floor as the 20th percentile of frame power. Digital silence and the frames next to it are
+    /// excluded, because packet loss and DTX do not reflect line noise.
     fn noise_floor(&self) -> f64 {
         let audible = self.powers.iter().filter(|power| **power > AUDIBLE).count();
         if audible < FLOOR_FRAMES.min(self.powers.len() * 3 / 4) {

@@ -39,7 +39,8 @@ use crate::recording::vad::Detector;
 /// Mean amplitude above which the silence timeout restarts. Below it, the VAD decides.
 const SILENCE_THRESHOLD: u64 = 100;
 
-/// The key under which the media engine records a call for its current owner.
+/// The ID under which the media engine records a call: the recording ID combined with the epoch of the call's current
+/// owner.
 pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
     RecordingKey((u128::from(recording.0) << 32) | u128::from(epoch))
 }
@@ -116,7 +117,8 @@ impl Recordings {
         &self.store
     }
 
-    /// True while the disk accepts recordings: down to the critical level, at which new calls are rejected too.
+    /// True if this node can store recordings. It stops when free space reaches the critical level, at which new calls
+    /// are rejected too.
     pub fn has_disk_space(&self) -> bool {
         !self.is_witness && self.disk.state() != DiskStatus::Full
     }
@@ -222,7 +224,8 @@ struct RecordingWriter {
 #[derive(Debug, Default)]
 struct Orphans {
     recordings: BTreeSet<RecordingId>,
-    /// The number of snapshots installed at that time; `None` if rows could be missing for another reason.
+    /// The number of snapshots that had been installed at the last scan; `None` if the rows could have been incomplete
+    /// during that scan.
     snapshot_generation: Option<u64>,
 }
 
@@ -252,8 +255,8 @@ struct DirScan {
 }
 
 impl DirScan {
-    /// The directories to scan now: all of them after startup or if urgent; otherwise one per call, with a new pass
-    /// once a day.
+    /// Returns the directories to scan now. After startup or if urgent, that is all of them. Otherwise it is one
+    /// directory per invocation, and a new pass starts once a day.
     fn next(&mut self, is_urgent: bool, list_dirs: impl FnOnce() -> Vec<PathBuf>, now: Instant) -> Vec<PathBuf> {
         let Some(started) = self.started_at.filter(|_| !is_urgent) else {
             self.started_at = Some(now);
@@ -370,7 +373,8 @@ impl RecordingWriter {
             match tokio::time::timeout(limits::REPLICA_RETRY, next).await {
                 Ok(0) => return,
                 Ok(_) => {}
-                // Nothing is being recorded, so no successful copy will clear the alarm.
+                // Nothing is being recorded, so the alarm cannot be cleared by a successful replication. Check for a
+                // usable peer instead.
                 Err(_) => {
                     if self.has_replica_target() {
                         self.set_unreplicated_alarm(false);
@@ -398,7 +402,7 @@ impl RecordingWriter {
         }
     }
 
-    /// True if another live node can store recordings, or the cluster has no other that could.
+    /// True if another live node has space for recordings, or if the cluster has no other node apart from witnesses.
     fn has_replica_target(&self) -> bool {
         let (local_node, alive) = (self.cluster.node(), self.ranked_peers(None));
         let state = self.state.read();
@@ -440,8 +444,8 @@ impl RecordingWriter {
         }
     }
 
-    /// Checks recordings whose rows changed, the orphans of the last scan, and some directories. Returns the number of
-    /// files deleted.
+    /// Deletes orphaned audio. The candidates are recordings whose rows changed, the orphans of the last scan, and the
+    /// contents of the directories due for a scan. Returns the number of files deleted.
     fn sweep_now(&self, woken: &BTreeSet<Wake>) -> usize {
         let store = &self.recordings.store;
         let (rows, applied) = (self.cluster.rows(), self.cluster.stats().applied);

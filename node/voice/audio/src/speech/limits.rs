@@ -26,7 +26,8 @@ pub const TTS_ADDRESS_SPACE_BYTES: u64 = 8 << 30;
 /// Private memory limit of a TTS process, in bytes. Large models need a few hundred MB.
 pub const TTS_MEMORY_BYTES: u64 = 1 << 30;
 
-/// CPU time limit of a TTS process, in seconds. Nothing else would stop one that has left its process group.
+/// CPU time limit of a TTS process, in seconds. It also stops a process that escapes the timeout kill by leaving its
+/// process group.
 pub const TTS_CPU_TIME_S: u64 = 60;
 
 /// Open file limit of a TTS process.

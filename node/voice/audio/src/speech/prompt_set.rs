@@ -1,7 +1,8 @@
-//! Prompt sets: everything needed to speak values in a language, without any code.
+//! Prompt sets: the data files that define how numbers, dates and other values are spoken in a language. Adding a
+//! language needs no code.
 //!
-//! A prompt set is a directory. Its `words` file lists each word's name and text, its `rules` file combines them, and
-//! recordings are optional. The `said` file holds examples that are checked against the rules.
+//! A prompt set is a directory. Its `words` file lists each word's name and text, its `rules` file defines how words
+//! are combined, and recordings are optional. The `said` file holds examples that are checked against the rules.
 //! `docs/operators/prompt-languages.md` describes the format. The sets in `node/sounds` are built in; a site may add
 //! its own.
 
@@ -14,7 +15,7 @@ use strowger_model::ivr::spoken_value::{ValueKind, spell_out};
 
 use crate::speech::{limits, system_prompts};
 
-/// The text of a system prompt that a language does not need.
+/// Used as the text of a system prompt to mark it as not needed in this language.
 const OMITTED: &str = "-";
 
 /// The text files of a prompt set.
@@ -183,7 +184,8 @@ impl<'t> PromptSet<'t> {
         for name in system_prompts::names() {
             match (system_prompts::optional(name), self.text(name)) {
                 (Some(_), None) => continue,
-                // In the stored pack it would be indistinguishable from a prompt that falls back to English.
+                // Omitted prompts are not stored, so an omitted optional prompt would look like a missing one, which
+                // falls back to English.
                 (Some(_), Some(OMITTED)) => {
                     let what = format!("`{name}` cannot be omitted with `-`: give it a text, or remove its line");
                     return Err(PromptSetError::in_words(1, what));
@@ -203,8 +205,8 @@ impl<'t> PromptSet<'t> {
         Ok(texts.filter(|(_, text)| *text != OMITTED).collect())
     }
 
-    /// The words for these numbers, which must all render differently. The last rule applies to every higher number, so
-    /// two identical renderings reveal a missing rule.
+    /// Checks that these numbers all render differently, and returns the words that they use. The last rule applies to
+    /// every higher number, so two identical renderings reveal a missing rule.
     fn check_distinct(&self, numbers: impl IntoIterator<Item = u64>) -> Result<BTreeSet<&'t str>, PromptSetError> {
         let (mut seen, mut vocabulary) = (BTreeMap::new(), BTreeSet::new());
         for number in numbers {

@@ -34,7 +34,8 @@ macro_rules! recordings {
     };
 }
 
-/// The recordings of a language's words for values, followed by those of the system prompts.
+/// Lists a language's recordings: first the given words, which are used to speak numbers and other values, then the
+/// system prompts.
 macro_rules! with_system_prompts {
     ($language:literal, $($word:literal)*) => {
         recordings!($language, $($word)*
@@ -64,7 +65,8 @@ macro_rules! with_system_prompts {
     };
 }
 
-/// Later prompts are optional in a prompt pack, so that adding one invalidates no site.
+/// The last prompt that every prompt pack must contain. Prompts listed after it are optional, so that adding a new one
+/// does not invalidate existing sites.
 const LAST_REQUIRED: PromptToken = "phone-rings";
 
 const EN: &[(PromptToken, &[u8])] = with_system_prompts!("en",
@@ -83,7 +85,7 @@ const ZH: &[(PromptToken, &[u8])] = with_system_prompts!("zh",
     "yuan" "jiao" "fen" "dollars" "cents" "euros" "euro-cents" "a" "b" "c" "d" "e" "f" "g" "h" "i"
     "j" "k" "l" "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z");
 
-/// The names of the system prompts. In the list of recordings they follow the words for values.
+/// The names of the system prompts, which are the entries after `NOT_SPOKEN` in the list of recordings.
 pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
     EN.iter().map(|(word, _)| *word).skip_while(|word| *word != NOT_SPOKEN).skip(1)
 }
@@ -170,8 +172,8 @@ fn transcript(
     text.parts.iter().map(part).collect()
 }
 
-/// The built-in recordings, each decoded on first use: a starting node has calls to connect, which should not wait for
-/// prompts that may never be played.
+/// The built-in recordings. Each is decoded on first use, so that decoding prompts that may never be played does not
+/// delay calls at node startup.
 pub struct SystemPrompts {
     recordings: HashMap<(Language, PromptToken), Recording>,
 }

@@ -11,11 +11,14 @@ pub struct Plan {
     pub trunk_prefix: &'static str,
     /// The length of a typical fixed-line or mobile number, whichever is shorter.
     pub(super) typical_length: usize,
-    /// Each length of fixed-line and mobile numbers, with a bit set of their first two digits.
+    /// The valid lengths of fixed-line and mobile numbers. Each has a bit set in which bit `n` is set if a number of
+    /// that length can start with the two digits `n`.
     pub(super) subscribers: &'static [(usize, u128)],
-    /// Prefix and length of service numbers that have another length, or start with 0.
+    /// Prefix and length of the service numbers that `subscribers` does not cover, because they have a different length
+    /// or start with 0.
     pub(super) services: &'static [(&'static str, usize)],
-    /// Premium-rate prefixes, each with a maximum length (0 for any) that excludes ordinary numbers.
+    /// Premium-rate prefixes, each with a maximum number length (0 for no limit). The limit excludes longer, ordinary
+    /// numbers with the same prefix.
     pub premium: &'static [(&'static str, usize)],
 }
 
@@ -47,7 +50,8 @@ impl Plan {
             || services.any(|&(prefix, length)| length == national.len() && national.starts_with(prefix))
     }
 
-    /// True for a full-length number in a fixed-line or mobile range. Guesses must pass this test.
+    /// True for a full-length number in an allocated fixed-line or mobile range. This stricter check applies wherever
+    /// the parser has to guess what was meant.
     pub(super) fn is_plausible(&self, national: &str) -> bool {
         let Some(start) = national.get(..2).and_then(|start| start.parse::<u32>().ok()) else {
             return false;

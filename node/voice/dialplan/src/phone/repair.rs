@@ -7,10 +7,11 @@ use strowger_model::site::Numbering;
 
 use super::{EXTENSION_DIGITS_MAX, digits_of, is_plausible, is_possible, plan, validate};
 
-/// Candidate corrections for an impossible number; empty for a possible one.
+/// Suggests corrections for a number whose length or country code is invalid; empty for a valid number.
 ///
-/// A stray trunk prefix has a single correction. Otherwise all plausible candidates are returned: a lost plus, a
-/// missing country or area code, and appended digits (an extension, or the 0 of a float).
+/// If removing a trunk prefix after the country code fixes the number, that is the only suggestion. Otherwise every
+/// plausible candidate is returned, assuming a missing `+`, a missing country or area code, or extra trailing digits
+/// (an extension, or the zero from a `.0` suffix).
 pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
     if is_possible(stored) {
         return Vec::new();
@@ -34,7 +35,7 @@ pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
     candidates
 }
 
-/// Ranges that contain every stored number whose [`corrections`] include `real`.
+/// The inverse of [`corrections`]: ranges that cover every malformed number that could be corrected to `real`.
 pub fn malformed_ranges(numbering: &Numbering, real: E164) -> Vec<RangeInclusive<E164>> {
     let Numbering { country, area, .. } = numbering;
     let digits = digits_of(real);

@@ -29,7 +29,7 @@ const EXTENSION_MARKERS: &[&str] = &[
     "内線",
 ];
 
-/// More digits in a bracketed remark may be a second number, which must not be dropped.
+/// Maximum digits in a bracketed remark. A remark with more may be a second number, which must not be silently dropped.
 const REMARK_DIGITS_MAX: usize = 4;
 
 /// Removes invisible characters, and maps digits, dashes and spaces to ASCII.
@@ -64,7 +64,8 @@ pub(super) fn extract_number(text: &str) -> Result<&str, Invalid> {
     Ok(number.trim_end_matches(|c: char| !c.is_ascii_digit()))
 }
 
-/// Strips a label such as `Tel:`. A Latin letter next to the digits makes an ID or a typo instead.
+/// Strips a label such as `Tel:`. Fails if a Latin letter directly precedes the digits, since such text is an ID or a
+/// typo, not a labelled number.
 fn strip_label(text: &str) -> Result<&str, Invalid> {
     let text = match text.split_once(':') {
         Some((label, rest)) if count_digits(label) <= 1 => rest,
@@ -80,7 +81,8 @@ fn strip_label(text: &str) -> Result<&str, Invalid> {
     Ok(text.split_at(label.trim_end_matches('(').len()).1)
 }
 
-/// Strips the `.0` of a float column. In `030.12345.0` the dots are separators.
+/// Strips the `.0` that spreadsheets append to a number stored as a float. Text such as `030.12345.0`, where the dots
+/// are separators, is left unchanged.
 fn strip_zero_fraction(text: &str) -> &str {
     match text.split_once(['.', ',']) {
         Some((whole, "0" | "00")) if whole.parse::<u64>().is_ok() => whole,

@@ -1,4 +1,4 @@
-//! Packet loss with as many transcoded Opus calls as admission control accepts.
+//! Measures packet loss at the maximum number of transcoded Opus calls that admission control accepts.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,8 @@ use crate::{ARRIVAL_INTERVAL, Payloads, open_legs};
 
 /// How long to stay at the limit, counted from the first refusal.
 const HOLD: Duration = Duration::from_secs(60);
-/// A media thread without a full core may never reach the limit.
+/// Caps the number of calls offered, because a media thread that gets less than a full core may never reach the
+/// admission limit.
 const CALLS_MAX: usize = 1_000;
 
 /// Measures and prints the table.

@@ -1,4 +1,4 @@
-//! An engine on virtual time with one socket for each far end, for the audio benchmark and the tests.
+//! A test rig for the audio benchmark and the tests: a media engine on virtual time, with one socket for each far end.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use strowger_media::{Codec, EngineConfig, LegKey, LegMedia, RecordingKey, Simula
 
 const FAR_ENDS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 79, 1));
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 79, 2));
-/// The longest real time for a packet to cross the loopback interface.
+/// Wall-clock timeout for a packet to cross the loopback interface.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RECORDING: RecordingKey = RecordingKey(1);
 pub const TALKER: LegKey = LegKey(0);
@@ -49,7 +49,8 @@ impl Rig {
         self.media.recorder.record(RECORDING, 0, [legs, &[]]).expect("records");
     }
 
-    /// Runs until `end_ms`. The talker sends the packets that fall into this span; they are sorted by time.
+    /// Advances virtual time to `end_ms`, sending each of the talker's packets at its scheduled time. `packets` must be
+    /// sorted by time.
     pub fn run(&mut self, packets: &[TimedPacket], end_ms: u64) {
         let first = packets.partition_point(|(ms, _)| *ms < self.now_ms);
         let mut packets = packets[first..].iter().peekable();

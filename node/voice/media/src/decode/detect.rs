@@ -33,8 +33,8 @@ const UNSUPPORTED: [(&[u8], &str); 12] = [
     (b"FLV\x01", "FLV"),
 ];
 
-/// Identifies a file. A signature overrides the extension, because `site show --to` writes
-/// transcoded WAV under the original name. An MPEG sync word does not: near-silence in µ-law or
+/// Identifies a file's container. Magic bytes take precedence over the file extension, because `site show --to` writes
+/// transcoded WAV under the original name. An MPEG sync word does not take precedence, because near-silence in µ-law or
 /// linear PCM looks like one.
 pub(super) fn container(name: &str, bytes: &[u8]) -> Result<Container, ClipError> {
     let unsupported = |format: &str| Err(ClipError::UnsupportedFormat(format.to_owned()));

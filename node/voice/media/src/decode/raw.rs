@@ -6,7 +6,7 @@ use crate::g711::{self, Law};
 use crate::g722;
 use crate::resample::Resampler;
 
-/// Input resampled at a time. Even, so that no sample is split.
+/// Bytes of input resampled per chunk. The size is even, so that no 16-bit sample is split.
 const CHUNK_BYTES: usize = 8_192;
 
 #[derive(Debug, Clone, Copy)]

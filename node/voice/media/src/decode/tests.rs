@@ -1,4 +1,4 @@
-//! WAV variants, headerless formats and rejections.
+//! Tests of audio file decoding: WAV variants, headerless formats and invalid files.
 
 use std::io::Cursor;
 

@@ -36,7 +36,7 @@ pub(super) enum Register {
 pub(super) enum Operand {
     Register(Register),
     Immediate(i32),
-    /// The address in a register plus an offset. Only for arguments.
+    /// The address in a register plus an offset. Used only for the arguments of helper calls.
     Address(Register, i16),
 }
 
@@ -163,7 +163,8 @@ impl Assembler {
         self.exit_jumps.push(self.instructions.len() - 1);
     }
 
-    /// Ends the program, which returns `R0`, or `early_exit_code` from any jump.
+    /// Completes the program. It returns `R0` if it runs to its end, and `early_exit_code` if an `exit_if` jump is
+    /// taken.
     pub(super) fn finish(mut self, early_exit_code: i32) -> Vec<Instruction> {
         self.exit();
         for at in std::mem::take(&mut self.exit_jumps) {

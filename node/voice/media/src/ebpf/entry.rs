@@ -1,8 +1,9 @@
 //! A relay entry: forwards one far end's packets to another inside the kernel.
 //!
-//! A worker and the kernel share its [`RelayRecord`] without a lock. The kernel sends a packet only after incrementing
-//! the count in `state` by compare-and-swap, and the worker closes the entry in the same word, so the count at close is
-//! final. The worker changes the header templates only while the entry is closed.
+//! A worker and the kernel share the entry's [`RelayRecord`] without a lock. One atomic word, `state`, holds both the
+//! open flag and the packet count. The kernel sends a packet only after incrementing the count by compare-and-swap, so
+//! the count is final once the worker has cleared the flag. The worker changes the header templates only while the
+//! entry is closed.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
@@ -28,9 +29,10 @@ pub(super) struct RelayRecord {
     pub(super) state: AtomicU64,
     /// The kernel stops at this count.
     pub(super) limit: AtomicU64,
-    /// The egress interface to the far end, or 0. Its packets match only if they arrive on the same one.
+    /// Index of the interface that routes to the far end, or 0. The far end's packets match only if they also arrive on
+    /// this interface.
     pub(super) interface: AtomicU32,
-    /// Set to that interface by the kernel once a packet has arrived on it.
+    /// The kernel copies `interface` here once a packet has arrived on that interface.
     pub(super) seen_interface: AtomicU32,
     /// Packet length, including the IP header.
     pub(super) length: AtomicU32,
@@ -45,7 +47,7 @@ pub(super) struct RelayRecord {
     pub(super) arrivals: [AtomicU64; ARRIVALS],
 }
 
-/// The RTP header extrapolated back to count 0.
+/// The RTP header fields at packet count 0. The program derives each packet's header from these and the current count.
 #[repr(C)]
 pub(super) struct RtpBase {
     /// The first two bytes: version 2, no padding, extension, CSRCs or marker, and the payload type.

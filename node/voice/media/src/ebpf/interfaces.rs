@@ -1,7 +1,7 @@
 //! Route lookups, and the tc filters that run the program (rtnetlink(7), tc-bpf(8)).
 //!
-//! A filter belongs to its interface and outlives the process, which is why audio continues after a crash. It is inert
-//! once its entries have used up their lead, and the next process replaces it.
+//! A filter belongs to its interface and outlives the process, which is why audio continues after a crash. An orphaned
+//! filter stops forwarding once its entries reach their packet limits, and the next process replaces it.
 
 use std::collections::BTreeSet;
 use std::io;

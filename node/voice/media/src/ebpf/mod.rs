@@ -1,7 +1,8 @@
 //! The kernel relay: forwards the in-sequence RTP of bridged calls without waking a worker.
 //!
-//! This saves CPU, and forwarding continues briefly after the process crashes or stalls. That lead
-//! ([`limits::KERNEL_RELAY_LEAD`]) is long enough for another node to take the call over without an audio gap.
+//! This saves CPU. The kernel may also run ahead of the worker by [`limits::KERNEL_RELAY_LEAD`], so forwarding
+//! continues briefly after the process crashes or stalls. That is long enough for another node to take the call over
+//! without an audio gap.
 //!
 //! The kernel makes no decisions. After relaying a packet, a worker opens a [`RelayEntry`] that specifies exactly which
 //! packets come next and how to rewrite them. The kernel forwards and counts those. Any other packet reaches the socket
@@ -83,9 +84,9 @@ impl std::fmt::Debug for KernelRelay {
 }
 
 impl KernelRelay {
-    /// Loads the program and starts the control thread. The interface with `local_ip` is prepared now, while that
-    /// cannot drop audio; others are prepared on demand. Logs the reason and returns `None` if the relay is
-    /// unavailable.
+    /// Loads the program and starts the control thread. Adding a qdisc briefly stalls an interface, so the one with
+    /// `local_ip` gets it now, before it carries calls; others get it on demand. Logs the reason and returns `None` if
+    /// the relay is unavailable.
     pub(crate) fn start(local_ip: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
         let started = Self::load(local_ip);
         match &started {

@@ -84,7 +84,7 @@ mod helper {
     pub(super) const REDIRECT_NEIGH: i32 = 152;
 
     pub(super) const F_PSEUDO_HDR: i32 = 0x10;
-    /// A packet without a checksum stays without one.
+    /// Leaves a zero UDP checksum (no checksum) unchanged.
     pub(super) const F_MARK_MANGLED_0: i32 = 0x20;
     /// Size of `struct bpf_xfrm_state`.
     pub(super) const XFRM_STATE: i32 = 28;

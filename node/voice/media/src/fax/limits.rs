@@ -6,7 +6,7 @@ pub const PAGES_MAX: u32 = 100;
 pub const DOCUMENT_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// Pixels of one page. A4 at 600 dpi has 35 million.
 pub const PAGE_PIXELS_MAX: usize = 40_000_000;
-/// CPU seconds for Ghostscript, and again for the rest of a conversion.
+/// CPU time limit in seconds. It applies separately to Ghostscript and to the rest of a conversion.
 pub const CONVERSION_CPU_S: u64 = 20;
 /// CPU seconds for the modem, which needs about five per hour of transmission.
 pub const MODEM_CPU_S: u64 = 600;

@@ -1,7 +1,7 @@
 //! Fax termination: T.30 over G.711 or T.38, and conversion between PDF and TIFF.
 //!
-//! The modem is libspandsp, which only a child process, `strowgerd fax-modem`, loads. The daemon therefore builds and
-//! runs without the library, and a crash in a C decoder costs one fax.
+//! The modem is libspandsp, which is loaded only by a child process, `strowgerd fax-modem`. The daemon therefore builds
+//! and runs without the library, and a crash in a C decoder affects only one fax.
 //!
 //! | Module | Content |
 //! |---|---|

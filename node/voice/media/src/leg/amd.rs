@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::types::Codec;
 use crate::worker::LegEventSink;
 
-/// Audio that is later than this counts as silence: many carriers send nothing in a pause.
+/// A gap between packets that is longer than this counts as silence, because many carriers send nothing during a pause.
 const JITTER_MAX: Duration = Duration::from_millis(120);
 const SAMPLE: Duration = Duration::from_micros(125);
 

@@ -1,6 +1,7 @@
 //! Delivers a leg's packets to its consumers: recordings, mixes, a voice bot and the bridged leg.
 //!
-//! Each has its own deadline, so each has its own reorder buffer. A relay without transcoding never holds a packet.
+//! Consumers differ in how long they can wait for a late packet, so each has its own reorder buffer. Packets that are
+//! relayed without transcoding are never buffered.
 
 use std::time::{Duration, Instant};
 
@@ -32,8 +33,8 @@ impl Leg {
         }
     }
 
-    /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is its time in
-    /// the socket queue, which is not network delay.
+    /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is the time it
+    /// spent in the socket queue, which must not count as network delay.
     pub(crate) fn feed_consumers(&mut self, received: &ReceivedPacket<'_>, age: Duration, now: Instant) {
         if self.tracks.is_empty() && self.jitter.is_none() && self.stream.is_none() {
             return;
@@ -115,7 +116,7 @@ impl Leg {
         }
     }
 
-    /// When a live consumer next gives up on a missing packet.
+    /// The next time at which a mix or the relay declares a missing packet lost.
     pub(crate) fn reorder_deadline(&self) -> Option<Instant> {
         let mixes = self.jitter.as_ref().and_then(|jitter| jitter.deadline());
         mixes.into_iter().chain(self.reorder.deadline()).min()
@@ -127,7 +128,7 @@ impl Leg {
         self.reorder.clear();
     }
 
-    /// Drops buffers without a reader, and times out the gaps of recordings.
+    /// Drops buffers that have no reader, and lets recordings skip missing packets that have timed out.
     pub(super) fn maintain_buffers(&mut self, now: Instant) {
         self.jitter.take_if(|jitter| !jitter.writer.is_used());
         self.tracks.retain(|track| track.writer.is_used());

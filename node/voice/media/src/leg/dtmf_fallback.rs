@@ -1,7 +1,8 @@
-//! In-band DTMF from a far end that negotiated telephone-event or uses SIP INFO. Carriers pass tones on unconverted.
+//! Detects in-band DTMF from a far end that negotiated telephone-event or uses SIP INFO, because carriers may pass
+//! tones through without converting them.
 //!
-//! Detection runs only while the leg is neither bridged nor mixed, as in IVR and PIN entry. In a conversation tones
-//! stay audio, so there is no talk-off, and the kernel relay remains usable.
+//! Detection runs only while the leg is neither bridged nor mixed, as in IVR and PIN entry. During a conversation tones
+//! are treated as audio, so there is no talk-off and the kernel relay remains usable.
 
 use std::time::{Duration, Instant};
 
@@ -15,8 +16,8 @@ use crate::rtp::Packet;
 use crate::types::{Codec, Digit, LegKey};
 use crate::worker::LegEventSink;
 
-/// A tone this close to a telephone event of the same digit is its residue or echo. Signalling deduplicates copies that
-/// are further apart, or whose tone comes first.
+/// A tone this close to a telephone event of the same digit is a remnant or echo of that digit, and is ignored. The
+/// signalling layer removes duplicates that are further apart, or where the tone comes first.
 const RESIDUE: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]

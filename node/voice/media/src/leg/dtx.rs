@@ -1,8 +1,8 @@
-//! Silence suppression (DTX) by a far end. Some phones first describe the background noise (RFC 3389); others just stop
-//! sending. Comfort noise fills these pauses for the bridged peer, mixes and recordings.
+//! Handles silence suppression (DTX) by a far end. Some phones first send a comfort noise packet (RFC 3389); others
+//! just stop sending. Generated comfort noise fills these pauses for the bridged peer, mixes and recordings.
 //!
-//! No noise is inserted for a far end that has never used DTX: its packets are late or lost, which the receiving phone
-//! conceals best.
+//! No noise is inserted for a far end that has never used DTX. A gap in its stream means late or lost packets, which
+//! are best concealed by the receiving phone.
 
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
-//! Sends RTP first to a far end that may be waiting for it, such as a latching SBC (RFC 7362).
+//! Sends RTP keepalives to a far end that may wait for our first packet before sending, such as a latching SBC (RFC
+//! 7362).
 //!
-//! Two such far ends would otherwise stay silent for the whole call. The packets are silence in the negotiated codec,
-//! which every receiver accepts. They end with the far end's first packet, and yield to any other audio.
+//! A call between two such far ends would otherwise have no audio. The keepalives are silence in the negotiated codec,
+//! which every receiver accepts. They stop when the far end's first packet arrives, and any other audio takes priority.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -9,14 +10,14 @@ use std::time::{Duration, Instant};
 use super::{Leg, LegSettings};
 use crate::limits;
 
-/// Keepalive state, from an offer/answer that expects new RTP until the first packet arrives.
+/// Keepalive state. It exists from an offer/answer after which new RTP is expected until the first packet arrives.
 #[derive(Debug, Default)]
 pub(super) struct Keepalive {
     /// The next burst, and the interval before it.
     next: Option<(Instant, Duration)>,
     /// Frames left in this burst.
     frames: u32,
-    /// The leg's packet count if nothing else is sent.
+    /// The expected count of sent packets. A higher actual count means that other RTP was sent.
     packets_sent: u64,
 }
 
@@ -26,7 +27,7 @@ impl Leg {
         let Some(media) = self.media.filter(|_| self.keepalive.is_some()) else {
             return false;
         };
-        // Any other leg may be unanswered, and RTP would stop its local ringback.
+        // Only connected legs get keepalives. Others may be unanswered, and RTP would stop the phone's local ringback.
         let is_connected = self.peer.is_some() || self.jitter.is_some() || !self.tracks.is_empty() || media.is_resumed;
         let is_needed = is_connected
             && media.send

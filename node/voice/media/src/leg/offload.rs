@@ -1,7 +1,8 @@
 //! Offloads a leg's relaying to the [kernel](crate::ebpf).
 //!
-//! An entry is open only while the worker would merely rewrite each packet's header. The worker later accounts for
-//! offloaded packets exactly as for its own, so statistics, RTCP reports and the peer's stream are the same either way.
+//! A leg is offloaded only while relaying requires nothing but rewriting each packet's header. The worker later
+//! accounts for offloaded packets as if it had relayed them itself, so statistics, RTCP reports and the peer's stream
+//! are the same either way.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -132,7 +133,8 @@ impl Leg {
         sink.totals.legs_in_kernel -= 1;
     }
 
-    /// Accounts for the packets that the kernel has sent to `to`, which lets it send as many more.
+    /// Accounts for the packets that the kernel has sent to `to`, and raises the kernel's packet limit by the same
+    /// number.
     pub(crate) fn sync_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
         while let Some((offloaded, arrival)) = self.pop_offloaded(now) {
             let packet = offloaded.packet();

@@ -1,4 +1,4 @@
-//! Local ringback for the peer of a far end that rings without early media (RFC 3960 §3.2).
+//! Plays local ringback to the bridged peer while a far end rings without early media (RFC 3960 §3.2).
 
 use std::time::Instant;
 
@@ -27,7 +27,8 @@ impl RingbackState {
     pub(super) fn observe(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
         let is_audible = |codec: Codec| match Law::from_codec(codec) {
             Some(law) => payload.iter().any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE_PEAK),
-            // A fresh decoder adapts to a signal within milliseconds, and stays quiet without one.
+            // No decoder state is kept: a new G.722 decoder adapts to a signal within milliseconds, and decodes silence
+            // as silence.
             None if codec == Codec::G722 => {
                 let mut decoder = g722::Decoder::new();
                 payload
@@ -53,7 +54,7 @@ impl Leg {
         });
     }
 
-    /// Starts or stops the ringback that this leg receives in place of `from`.
+    /// Starts or stops the ringback that this leg receives in place of the audio of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
         let due = from
             .ringback_state

@@ -37,7 +37,7 @@ impl Leg {
             self.stats.sent_when_reported = self.stats.packets_sent;
         }
         self.latch.on_rtcp(source.ip());
-        // A report on the RTP port does not change where ours go.
+        // A report received on the RTP port does not change the destination of our reports.
         if source != target {
             self.rtcp_source = Some(source);
         }

@@ -26,7 +26,7 @@ pub(super) enum CipherPurpose {
 }
 
 impl CipherPurpose {
-    /// The labels of encryption, authentication and salt (RFC 3711 §4.3.1, §4.3.2).
+    /// The key derivation labels for the encryption key, authentication key and salt (RFC 3711 §4.3.1, §4.3.2).
     fn labels(self) -> [u8; 3] {
         match self {
             Self::Rtp => [0, 1, 2],

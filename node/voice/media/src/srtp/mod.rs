@@ -8,9 +8,9 @@
 //! The ciphers come from RustCrypto. Existing SRTP crates allocate for every packet, and none can resume a stream that
 //! another node started.
 //!
-//! Invariant: no two packets are encrypted with the same key, SSRC and index, which would reveal both. After a failover
-//! the indices already sent are unknown, so [`SrtpSender`] always starts a new SSRC. [`SrtpReceiver`] resumes with the
-//! stored rollover counter or the next one, whichever authenticates the first packet.
+//! Invariant: no two packets are encrypted with the same key, SSRC and index, because reusing a keystream would expose
+//! both payloads. After a failover the indices already sent are unknown, so [`SrtpSender`] always starts a new SSRC.
+//! [`SrtpReceiver`] resumes with the stored rollover counter or the next one, whichever authenticates the first packet.
 
 mod cipher;
 mod stream;
@@ -130,7 +130,7 @@ impl SrtpReceiver {
         streams.filter_map(InboundStream::rollover).collect()
     }
 
-    /// The current stream's rollover counter, once per change.
+    /// The current stream's rollover counter, if it has changed since it was last reported.
     pub fn take_new_rollover(&mut self) -> Option<Rollover> {
         self.streams.last_mut()?.take_new_rollover()
     }

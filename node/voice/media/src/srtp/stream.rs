@@ -11,8 +11,8 @@ const INDEX_LIMIT: u64 = 1 << 48;
 const SEQUENCE_CYCLE: u64 = 1 << 16;
 /// The replay window, in packets.
 const WINDOW_SIZE: u64 = 128;
-/// Timestamps this far before a stream's first packet count as used, because another node may have received them:
-/// 140 minutes at 8 kHz.
+/// Timestamps up to this far before a stream's first packet (140 minutes at 8 kHz) are treated as already seen, because
+/// another node may have received those packets.
 const ASSUMED_SEEN_SAMPLES: u32 = 1 << 26;
 
 /// A sliding window of seen packet indices.
@@ -20,7 +20,7 @@ const ASSUMED_SEEN_SAMPLES: u32 = 1 << 26;
 pub(super) struct ReplayWindow {
     /// The highest index plus one; 0 if none has been seen.
     next: u64,
-    /// Bit n is the index n below the highest.
+    /// Bit n is set if the index `highest - n` has been seen.
     seen: u128,
 }
 
@@ -66,8 +66,8 @@ impl ReplayWindow {
     }
 }
 
-/// The indices and timestamps that a stream has used between two restarts. Both are authenticated, so a packet
-/// outside of them is not a replay.
+/// The range of indices and timestamps that a stream has used between two restarts. Both values are authenticated, so a
+/// packet outside this range cannot be a replay from it.
 #[derive(Debug, Clone, Copy)]
 struct Span {
     highest: u64,
@@ -154,7 +154,7 @@ impl InboundStream {
         Some(Rollover { ssrc, count })
     }
 
-    /// The rollover counter, once per change.
+    /// The rollover counter, if it has changed since it was last reported.
     pub(super) fn take_new_rollover(&mut self) -> Option<Rollover> {
         let current = self.rollover().filter(|current| current.count != self.reported_roc)?;
         self.reported_roc = current.count;
@@ -162,8 +162,9 @@ impl InboundStream {
     }
 }
 
-/// A packet's candidate indices, likeliest first; authentication decides between them. The rollover counter may have
-/// advanced since it was stored before a failover, or during ten minutes without packets.
+/// A packet's candidate indices, most likely first; the one that authenticates is correct. There are several because
+/// the rollover counter may have advanced unnoticed, either since it was stored before a failover or during ten minutes
+/// without packets.
 pub(super) fn candidate_indices(
     window: Option<&ReplayWindow>,
     restored: Option<&Rollover>,

@@ -1,7 +1,7 @@
 //! Call audio for voice bots and listen-only streams, as µ-law at 8 kHz whatever the leg's codec.
 //!
-//! A bot's audio bypasses the jitter buffer, whose delay would add to every turn. A [`Tap`] reads the same rings as the
-//! mixer. A worker never waits for either.
+//! A bot's audio bypasses the jitter buffer, whose delay would slow down every conversational turn. A listen-only
+//! [`Tap`] reads the same ring buffers as the mixer. Neither a bot nor a tap can block a worker.
 
 mod capture;
 mod playout;
@@ -34,16 +34,17 @@ pub type Frame = [u8; FRAME];
 pub enum Input {
     /// µ-law of any length.
     Audio(Vec<u8>),
-    /// Returned once the audio before it has been played or cleared.
+    /// A named marker, echoed to the bot once the audio before it has been played or cleared.
     Mark(String),
-    /// A mark without a name.
+    /// Like `Mark`, but unnamed; answered with [`Output::Drained`].
     Drain,
     /// Drops the queued audio.
     Clear,
 }
 
 impl Input {
-    /// Bytes charged to the playout buffer. The minimum bounds the number of items.
+    /// The size counted against the playout buffer's limit. Every item has a minimum size, so the number of items is
+    /// bounded too.
     fn cost(&self) -> usize {
         let bytes = match self {
             Self::Audio(audio) => audio.len(),

@@ -9,7 +9,7 @@ use crossbeam_channel::Receiver;
 
 use super::{Emit, Input, Output, SILENCE};
 
-/// A talkspurt starts at least this late, so that a bot that sends in real time may jitter without an underrun.
+/// The minimum delay before a talkspurt starts playing. It absorbs the jitter of a bot that sends in real time.
 const PREBUFFER: Duration = Duration::from_millis(10);
 
 pub(super) struct Playout {

@@ -1,4 +1,4 @@
-//! Two channels of a call for a listen-only stream.
+//! Reads a call's audio as two channels, for a listen-only stream.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,8 @@ use crate::mix::soft_clip;
 use crate::ring::{AudioRing, Gate};
 use crate::types::LegKey;
 
-/// How long a ring retains audio. It holds one second, of which up to 300 ms are ahead of playout.
+/// How long audio stays readable in a ring. A ring holds one second, of which up to 300 ms may be audio that is not yet
+/// due.
 const RETENTION: Duration = Duration::from_millis(600);
 
 /// The sources of each channel. The default is silent.
@@ -19,7 +20,7 @@ const RETENTION: Duration = Duration::from_millis(600);
 pub struct Tap([Vec<(Arc<AudioRing>, Arc<Gate>)>; 2]);
 
 impl Tap {
-    /// How long after its end a frame should be read, so that late packets are in it.
+    /// How long to wait after a frame's end before reading it, so that it includes late packets.
     pub const DELAY: Duration = Duration::from_millis(60);
 
     /// Replaces the sources. Audio that a new source sent before `now` is never read.

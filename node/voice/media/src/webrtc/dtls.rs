@@ -16,7 +16,8 @@ const RETRANSMISSIONS_MAX: usize = 5;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Out-of-order datagrams to buffer.
 const RX_QUEUE_MAX: usize = 30;
-/// Fits the longest certificate that the queue can hold. The library panics if a certificate exceeds this buffer.
+/// Sized for the longest certificate that the receive queue can hold, because the DTLS library panics if a certificate
+/// exceeds this buffer.
 const OUTPUT_BUFFER_BYTES: usize = RX_QUEUE_MAX * limits::DATAGRAM_MAX;
 
 /// This process's certificate and DTLS configuration.
@@ -48,7 +49,7 @@ impl Identity {
         })
     }
 
-    /// Generated on first use.
+    /// The process-wide identity, generated on first use.
     fn get() -> Option<&'static Self> {
         static IDENTITY: OnceLock<Option<Identity>> = OnceLock::new();
         IDENTITY.get_or_init(Self::new).as_ref()

@@ -4,8 +4,8 @@
 //! the key exchange (`dtls`), and then SRTP and SRTCP, which are handled as for any other leg (see
 //! [`srtp`](crate::srtp)).
 //!
-//! We answer checks but send none (ICE-lite, RFC 8445 §2.5), since a service address is reachable by every client. The
-//! browser selects the candidate pair, and authenticates each check.
+//! We answer connectivity checks but send none (ICE-lite, RFC 8445 §2.5), since every client can reach a service
+//! address. The browser selects the candidate pair, and each of its checks carries the leg's credentials.
 //!
 //! Invariants: a sender without the leg's credentials gets no response at all, and nothing is sent to an address that
 //! has not authenticated.
@@ -140,7 +140,8 @@ impl WebRtcTransport {
         if !self.ice.is_verified(source) {
             return DemuxResult::Refused;
         }
-        // Put back only on success, so that after a panic in the library this leg starts at most a few more handshakes.
+        // The handshake is taken out and put back only on success. A panic in the DTLS library thus discards it, and
+        // `HANDSHAKES_MAX` limits the retries.
         let current = self.handshake.take().or_else(|| self.next_handshake(now));
         let Some(mut handshake) = current else {
             return DemuxResult::Refused;

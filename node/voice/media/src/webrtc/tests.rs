@@ -1,5 +1,5 @@
-//! A simulated browser: sends connectivity checks, acts as the DTLS client, and exchanges SRTP with an engine on
-//! loopback.
+//! WebRTC tests. A simulated browser sends connectivity checks, acts as the DTLS client, and exchanges SRTP with an
+//! engine on loopback.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -235,7 +235,7 @@ fn browser_call_has_two_way_audio_and_survives_failover() {
     let keys = negotiated_keys(&events);
     let ssrc = exchange_audio(&mut browser, address, &mut phone);
 
-    // The new node gets the keys from the row. The browser repeats neither ICE nor DTLS.
+    // After a failover, the new node gets the keys from the replicated state. The browser repeats neither ICE nor DTLS.
     let (second, _events) = engine(31_110);
     let params = WebRtcParams { keys: Some(keys), ..browser.webrtc_params() };
     let address = browser.join(&second, browser_leg, params);

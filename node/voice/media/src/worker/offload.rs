@@ -1,7 +1,7 @@
-//! The worker's side of the kernel relay. Entries are synced in each housekeeping pass, and before any other operation
-//! on a leg.
+//! The worker's side of the kernel relay. The worker accounts for the packets that the kernel has forwarded in each
+//! housekeeping pass, and before any other operation on a leg.
 //!
-//! An open entry forwards from a leg to its `peer`, and is closed before either changes.
+//! An open relay entry forwards from a leg to its `peer`, and is closed before either leg changes.
 
 use std::time::Instant;
 
@@ -21,7 +21,8 @@ impl Worker {
                 from.check_offload(to, now, settings, sink);
             });
         }
-        // A closed entry does not survive a crash, so refreshes are staggered and few are closed at any moment.
+        // While an entry is closed, a process crash stops its audio immediately. Refreshes are therefore staggered, so
+        // that few entries are closed at any moment.
         self.refresh_cursor = (self.refresh_cursor + 1) % REFRESH_ROUNDS;
         for slot in (self.refresh_cursor..self.legs.len()).step_by(REFRESH_ROUNDS) {
             self.stop_offload(slot);

@@ -1,4 +1,4 @@
-//! The timer that releases packets held for a missing one.
+//! The reordering timer: releases buffered packets once the wait for a missing packet has timed out.
 
 use std::time::Instant;
 

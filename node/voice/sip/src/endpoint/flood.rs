@@ -26,7 +26,8 @@ const BYTES_MAX: usize = 4_096;
 /// Requests with more Vias below the top one fall back to the full parser.
 const EXTRA_VIAS_MAX: usize = 8;
 
-/// Headers that mark a call that may have priority or continues an earlier request.
+/// An INVITE with one of these headers skips the fast path, because it may have priority or continue an earlier
+/// request.
 const BYPASS_HEADERS: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
 
 impl EndpointCore {

@@ -38,12 +38,13 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// Whether to shed a new call without credentials to this Request-URI while the socket is flooded.
+    /// Called while the socket is flooded: whether to reject a new call to this Request-URI that carries no
+    /// credentials.
     fn should_shed(&self, _uri: &Uri, budget: FloodBudget) -> bool {
         budget == FloodBudget::Exhausted
     }
 
-    /// This source never acknowledged an INVITE rejection that was retransmitted over UDP for 64·T1.
+    /// Called when this source has not acknowledged an INVITE rejection after 64·T1 of UDP retransmissions.
     fn on_rejection_ack_timeout(&self, _source: IpAddr) {}
 
     /// A message for a leg that is not on this node. Returns true if it was (or will be) forwarded to the leg's owner,
@@ -52,8 +53,8 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// True while the call with this Call-ID is about to fail over to this node. The caller's INVITE or CANCEL is then
-    /// not new: the endpoint drops it, and the next retransmission finds its transaction.
+    /// True while the call with this Call-ID is about to fail over to this node. The endpoint then drops the caller's
+    /// INVITE or CANCEL, so that a later retransmission matches the restored transaction.
     fn is_failover_pending(&self, _call_id: &str) -> bool {
         false
     }
@@ -65,7 +66,7 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// The far end of an orphaned leg has been notified that the call ended.
+    /// Called once the far end of an orphaned leg has been notified that the call ended.
     fn on_orphaned_leg_ended(&self, _token: LegToken) {}
 
     /// Credentials for the far end of an orphaned leg. Called only when it challenges a BYE.
@@ -79,8 +80,8 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
-    /// True if the peer of a leg has authenticated, so that its address is not its identity and may change mid-call.
-    /// Called without locks.
+    /// True if the leg's peer may change its address mid-call. That requires an authenticated peer, which is not
+    /// identified by its address. Called without locks.
     fn may_roam(&self, _token: LegToken) -> bool {
         false
     }
@@ -234,8 +235,8 @@ impl IncomingInvite {
         acked
     }
 
-    /// Rejects a call from an unknown source. The response is resent only when the INVITE is retransmitted, so a
-    /// spoofed datagram reflects one response to the victim instead of ten.
+    /// Rejects a call from an unknown source. The response is resent only when the INVITE is retransmitted, which
+    /// limits amplification: a spoofed INVITE sends one response to the victim instead of ten.
     pub fn reject_without_retransmit(self, response: &Response) {
         self.core.table.disable_retransmit(&self.key);
         self.reject(response);

@@ -1,4 +1,5 @@
-//! Connects transactions to the sockets and timers, gated by the send lease.
+//! The endpoint's send path: gives transactions access to sockets and timers, and holds back outgoing messages while
+//! this node's lease has expired.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -26,9 +27,9 @@ pub(super) struct SendLease {
 }
 
 impl Endpoint {
-    /// Allows sending until `until`. After that, messages that a fenced endpoint would drop are held, since the lease
-    /// is usually renewed shortly. The next renewal flushes them, unless `generation` has changed: another node may
-    /// then have taken over their calls.
+    /// Allows sending until `until`. After that deadline, ordinary messages are queued rather than dropped, since the
+    /// lease is usually renewed shortly. The next renewal sends them, unless `generation` has changed: another node may
+    /// then have taken over their calls, so they are dropped.
     pub fn set_send_lease(&self, until: Instant, generation: u64) {
         let core = &self.core;
         if std::mem::replace(&mut core.lease.lock().generation, generation) != generation {
@@ -73,7 +74,7 @@ impl EndpointCore {
     fn is_exempt(&self, bytes: &Bytes) -> bool {
         let (headers, is_stateless) = match message::parse(bytes) {
             Ok(Message::Request(request)) => (request.headers, request.method == Method::Register),
-            // A 481 would disown a call that another node may hold.
+            // Never send a 481 while fenced: the dialog may still exist on another node.
             Ok(Message::Response(response)) => (response.headers, response.status != 481),
             Err(_) => return false,
         };
@@ -125,7 +126,7 @@ impl TransactionIo for EndpointCore {
     }
 
     fn is_reliable(&self, flow: &Flow) -> bool {
-        // If another node holds the address, we forward without confirmation. Treat it as
+        // If another node holds the local address, messages are forwarded to it without acknowledgement, so the flow is
         // unreliable even over TCP.
         flow.protocol.is_reliable() && self.transport.bound_for(flow.local.ip()).is_some()
     }

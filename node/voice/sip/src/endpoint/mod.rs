@@ -99,8 +99,8 @@ pub(crate) struct EndpointCore {
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) intervals: Intervals,
     product: String,
-    /// Defers the 200 to a BYE until the end of the call is committed. This also applies to a fenced endpoint, whose
-    /// node may be about to crash or lose its calls to another node.
+    /// Defers the 200 to a BYE until the end of the call is committed. This applies even while the endpoint is fenced,
+    /// since the node may be about to crash or lose its calls to another node.
     pub(crate) defer_bye_response: bool,
     /// Our public address, when behind NAT.
     public: RwLock<Option<PublicAddress>>,
@@ -164,8 +164,8 @@ impl Endpoint {
         self.core.transport.conflicting_ports()
     }
 
-    /// Unbinds an address; its connections are closed on return. Until the result is dropped, new connections are left
-    /// unanswered rather than refused. `None` if the address was not bound.
+    /// Unbinds an address and closes its connections. Until the returned value is dropped, new connection attempts are
+    /// left unanswered rather than refused. `None` if the address was not bound.
     pub async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         self.core.transport.unbind(ip).await
     }
@@ -244,8 +244,8 @@ impl Endpoint {
         }
     }
 
-    /// Whether the peer on this connection presented a valid certificate for the client that `Handler::tls_clients_at`
-    /// lists under `name`.
+    /// Whether the peer on this connection presented a valid client certificate for `name`, one of the entries from
+    /// `Handler::tls_clients_at`.
     #[must_use]
     pub fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         self.core.transport.is_peer_verified(flow, name)
@@ -343,7 +343,7 @@ impl Endpoint {
         }
     }
 
-    /// The messages this node sent and received, oldest first, selected by Call-ID or by the keys from
+    /// The messages this node sent and received, oldest first, selected by Call-ID or by the trace keys from
     /// [`crate::ladder::leg_trace_key`] and [`crate::trace`].
     #[must_use]
     pub fn traced_messages(&self, keys: &[String]) -> Vec<TracedMessage> {
@@ -585,8 +585,8 @@ impl EndpointCore {
         branch
     }
 
-    /// Like `stamp_via`, for a leg's initial INVITE, which may be resent with a higher CSeq. The branch is reproducible
-    /// on another node.
+    /// Like `stamp_via`, for a leg's initial INVITE. The branch is derived from the CSeq, so that another node can
+    /// reproduce it for each attempt.
     pub(crate) fn stamp_initial_invite(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let number = request.headers.cseq().map_or(1, |cseq| cseq.number);
         let branch = self.tokens.branch(token, orphaned::initial_branch_seed(number));
@@ -595,8 +595,8 @@ impl EndpointCore {
     }
 
     /// Like `stamp_via`, for a BYE or the ACK of a 2xx. Every node derives the same branch, so if the sender crashes
-    /// and another node resends the request, the far end treats it as a retransmission (RFC 3261 §17.2.3). A BYE's CSeq
-    /// is left out: it differs between nodes, since the numbers used by a dead node are unknown.
+    /// and another node resends the request, the far end treats it as a retransmission (RFC 3261 §17.2.3). A BYE's
+    /// branch does not depend on its CSeq, because the new owner cannot know which numbers the crashed node used.
     pub(crate) fn stamp_deterministic(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let headers = &request.headers;
         let cseq = headers.cseq().filter(|_| request.method == Method::Ack);

@@ -1,5 +1,5 @@
-//! Terminates dialogs and INVITEs whose owner crashed. The node that now holds the address notifies the far ends,
-//! working from the committed rows or from the far ends' own messages.
+//! Terminates dialogs and INVITEs whose owning node crashed. The node that now holds the service address sends the BYE
+//! or CANCEL, which it builds from the replicated call state or from a message that the far end sends.
 
 use super::{Endpoint, EndpointCore, RequestError};
 use crate::credentials::Credentials;
@@ -84,9 +84,9 @@ impl Endpoint {
         receiver.await.map_err(|_| RequestError::Timeout)
     }
 
-    /// Cancels an INVITE whose owner crashed, and reports success through `on_orphaned_leg_ended`. Success normally
-    /// means the INVITE's final response, which goes to the INVITE's source address. If the CANCEL is sent from another
-    /// address we cannot see that response, so the CANCEL's response is used instead.
+    /// Cancels an INVITE whose owner crashed. `on_orphaned_leg_ended` is called when the INVITE's final response
+    /// arrives. That response goes to the INVITE's source address, so if we send the CANCEL from a different address,
+    /// the response to the CANCEL triggers the callback instead.
     pub fn cancel_orphaned(&self, invite: &OrphanedInvite) {
         for number in 1..=invite.attempts_max {
             self.cancel_attempt(invite, number);

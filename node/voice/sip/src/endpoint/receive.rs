@@ -81,8 +81,8 @@ impl EndpointCore {
         let (Some(via), Some(cseq)) = (response.headers.via_ref(), response.headers.cseq()) else {
             return self.stats.count_dropped(DropReason::MisroutedResponse);
         };
-        // RFC 3261 §18.1.2: drop a response whose top Via is not ours. Our Via address may since have left the site or
-        // belong to a dead node, in which case the signed branch identifies it.
+        // Drop a response whose top Via is not ours (RFC 3261 §18.1.2). The address in our Via may have moved to
+        // another site or belong to a dead node, so a branch that we signed is accepted too.
         let host = via.host.trim_start_matches('[').trim_end_matches(']');
         let branch = via.branch().unwrap_or("");
         let is_local = |ip: IpAddr| ip == inbound.flow.local.ip() || self.is_public(ip);
@@ -247,7 +247,7 @@ impl EndpointCore {
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
         let Some((token, cell)) = known else {
             // A phone retransmits its BYE if the node that received it crashed or migrated the call. If the call has
-            // ended by then, the BYE has succeeded.
+            // ended by then, respond with 200 rather than 481.
             let has_ended = |token| self.handler.on_orphaned_leg(token);
             if request.method == Method::Bye && token.is_some_and(has_ended) {
                 return self.respond(key, &response_to(request, 200, "", None));

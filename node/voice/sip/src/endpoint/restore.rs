@@ -4,8 +4,8 @@ use crate::message::{self, Message, Method, Request};
 use crate::transaction::response_flow;
 use crate::transport::Flow;
 
-/// A re-parsed checkpointed INVITE, for [`Endpoint::restore_invite`](super::Endpoint::restore_invite). Its flows have
-/// no connection, which was lost with the previous owner.
+/// An INVITE parsed from a checkpoint, for [`Endpoint::restore_invite`](super::Endpoint::restore_invite). Its flows
+/// have no connection ID, since the connection was lost with the previous owner.
 #[derive(Debug)]
 pub struct RestoredInvite {
     pub(super) request: Request,

@@ -2,7 +2,7 @@
 //!
 //! A phone on TCP, TLS or WebSocket loses its connection when its network changes or our node crashes, and reconnects
 //! to register. Its Contact often still has the old connection's port, where nothing listens, so the BYE is sent over
-//! the phone's current registration flow. If it has not re-registered yet, the BYE waits a while.
+//! the phone's current registration flow. If the phone has not re-registered yet, delivery is retried for up to 64·T1.
 
 use super::machine::LegMachine;
 use crate::endpoint::{EndpointCore, FlowResolver};
@@ -95,8 +95,8 @@ impl LegMachine {
         self.arm(core, LegTimer::ByeUnanswered, core.intervals.t1 * 2);
     }
 
-    /// False once our BYE has been sent over another flow. Each later attempt is a new transaction, since another phone
-    /// of the extension may have answered the first.
+    /// False once our BYE has been retried over another flow. Each retry must be a new transaction, since another phone
+    /// registered to the same extension may have responded to the first attempt.
     pub(super) fn is_first_bye_attempt(&self) -> bool {
         let delivery = self.bye_delivery.as_ref();
         delivery.is_none_or(|delivery| delivery.tried.len() <= 1)

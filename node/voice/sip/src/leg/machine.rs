@@ -73,7 +73,7 @@ pub(crate) struct LegMachine {
     /// The last ACK we sent for a 2xx, and the CSeq it belongs to.
     pub(super) ack: Option<(u32, Bytes)>,
     pub(super) refer: Option<Refer>,
-    /// Other dialogs that our INVITE created through forking, with the ACK each got.
+    /// Additional dialogs created by forking of our INVITE: the To tag of each, and the ACK that we sent for it.
     pub(super) forks: Vec<(String, Bytes)>,
     /// Our SDP and its version before the pending re-INVITE, for rollback.
     pub(super) previous_sdp: Option<(Option<String>, u64)>,
@@ -101,7 +101,7 @@ pub(crate) struct LegMachine {
 #[derive(Clone, Copy, Default)]
 struct TimerSlot {
     due: Option<Instant>,
-    /// The only valid entry in the timer queue, and its time.
+    /// The ID and deadline of this timer's current entry in the timer queue. Entries with other IDs are stale.
     queued: Option<(u32, Instant)>,
 }
 
@@ -190,8 +190,8 @@ impl LegMachine {
             return;
         };
         slot.due = Some(due);
-        // An earlier queued entry is rescheduled when it fires, so a peer that keeps postponing a distant deadline
-        // cannot fill the queue.
+        // Queue a new entry only for an earlier deadline; an existing entry reschedules itself when it fires. That way,
+        // a peer that keeps postponing a deadline cannot fill the timer queue.
         if slot.queued.is_none_or(|(_, at)| due < at) {
             let entry = NEXT_TIMER_ID.fetch_add(1, Ordering::Relaxed);
             slot.queued = Some((entry, due));
@@ -636,8 +636,8 @@ impl TokenBucket {
     }
 }
 
-/// Adapts another owner's dialog to this node. If another node holds our address in it, the peer's connection to that
-/// node remains usable.
+/// Prepares a dialog taken over from another node. If its local address is bound on another node, the flow is kept,
+/// because the peer's connection to that node is still usable.
 pub(super) fn adopt_dialog(dialog: Dialog, epoch: u32, core: &EndpointCore) -> Dialog {
     let flow = dialog.flow;
     let mut dialog = dialog.into_resumed(epoch);

@@ -137,8 +137,8 @@ pub enum LegEvent {
         /// The dialog to replace, in an attended transfer.
         replaces: Option<Replaces>,
     },
-    /// The final response to our INFO or OPTIONS. 408 on timeout, or if there is no connection to the peer; the leg
-    /// survives the latter.
+    /// The final response to our INFO or OPTIONS. The status is 408 on timeout, which ends the leg. It is also 408 if
+    /// there is no connection to the peer, which does not end it.
     Replied { status: u16 },
     /// UAS: the peer cancelled before we answered. The leg has ended.
     Cancelled,
@@ -207,8 +207,9 @@ impl Leg {
         Some(f(&mut cell.lock()))
     }
 
-    /// UAS: sends a provisional response, 101 to 199. If the peer requires 100rel, it is retransmitted until PRACKed,
-    /// and may be delayed, or skipped if it lacks the SDP that [`Leg::needs_offer`] requires.
+    /// UAS: sends a provisional response, 101 to 199. If the peer requires 100rel, the response waits for the PRACK of
+    /// the previous one, and is retransmitted until its own PRACK arrives. It is skipped if it has no SDP while
+    /// [`Leg::needs_offer`] is true.
     pub fn ring(&self, status: u16, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.ring(core, status, sdp))
     }
@@ -348,9 +349,9 @@ impl Leg {
         self.with(|machine, core| machine.move_to(core, flow, target))
     }
 
-    /// Checks whether the peer still knows the dialog with an early session refresh (RFC 4028 §7.4). If not, it answers
-    /// 481 and `Ended` follows. No-op while another offer is pending, or if no session timer was negotiated, since the
-    /// peer would not expect a refresh.
+    /// Sends an early session refresh to check that the peer still knows the dialog (RFC 4028 §7.4). If it does not, it
+    /// responds with 481 and `Ended` follows. No-op while another offer is pending, or if no session timer was
+    /// negotiated, since the peer would not expect a refresh.
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog.
@@ -405,15 +406,16 @@ impl Leg {
         self.with(|machine, core| machine.send_options(core))
     }
 
-    /// Whether the peer advertised its capabilities, as phones do; it then answers OPTIONS, if only with 405. Other
-    /// peers may not expect one: a scripted UA aborts its call on any unexpected message.
+    /// Whether it is safe to send an in-dialog OPTIONS. A peer that advertised its capabilities, as phones do, responds
+    /// to one, if only with 405. Other peers may not expect it: a scripted UA aborts its call on any unexpected
+    /// message.
     #[must_use]
     pub fn supports_options(&self) -> bool {
         self.if_present(|machine| machine.dialog.peer_supports_options).unwrap_or(false)
     }
 
-    /// UAS: whether [`Leg::probe_with_ok`] is available: over UDP, for a peer that may not expect OPTIONS. Not after
-    /// our own re-INVITE, nor after failover.
+    /// UAS: whether [`Leg::probe_with_ok`] is available. It requires UDP and a peer that may not expect OPTIONS, and
+    /// becomes unavailable after we send a re-INVITE or after failover.
     #[must_use]
     pub fn can_probe_with_ok(&self) -> bool {
         self.if_present(|machine| machine.can_probe_with_ok()).unwrap_or(false)

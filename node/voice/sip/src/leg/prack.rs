@@ -1,8 +1,10 @@
 //! Reliable provisional responses (RFC 3262), as UAS and UAC.
 //!
-//! As UAS we send them to a peer that requires them. Each is retransmitted until its PRACK arrives, and our 200 waits
-//! for the PRACK of one that carries our SDP. As UAC we offer the extension and acknowledge each such response within
-//! its early dialog; a forked INVITE creates several.
+//! As UAS, we send them if the peer requires 100rel. Each is retransmitted until its PRACK arrives. If one carries our
+//! SDP, our 200 waits for its PRACK.
+//!
+//! As UAC, we advertise 100rel and send a PRACK for each reliable response within its early dialog. A forked INVITE can
+//! have several early dialogs.
 
 use super::machine::{LegMachine, Phase};
 use super::{LegEndedBy, LegEvent};
@@ -42,8 +44,8 @@ pub(super) struct ReliableProvisionals {
     next: Option<Response>,
     /// SDP for a 200 that is deferred until the PRACK.
     deferred_ok: Option<String>,
-    /// Another node received the INVITE. The peer may have an early dialog only with that node, so nothing blocks on a
-    /// PRACK.
+    /// The leg was taken over from the node that received the INVITE. The peer's early dialog may be with that node
+    /// only, so a missing PRACK must not block the call.
     pub(super) taken_over: bool,
 }
 
@@ -237,8 +239,8 @@ impl LegMachine {
         self.send_deferred_response(core);
     }
 
-    /// Defers our 200 while a PRACK, or our answer to an offer, is outstanding, and returns true if so. It is sent with
-    /// this SDP afterwards.
+    /// Defers our 200 while a PRACK, or our answer to an offer, is outstanding. Returns true if it was deferred; the
+    /// 200 is then sent later with `sdp`.
     pub(super) fn defer_ok(&mut self, sdp: &str) -> bool {
         let has_pending_offer = self.pending_offer.is_some();
         let Some(reliable) = &mut self.reliable else {
@@ -278,7 +280,7 @@ pub(super) struct EarlyDialog {
     rseq: Option<u32>,
     /// A reliable response has answered our offer.
     is_answered: bool,
-    /// The peer's SDP, if the peer has changed the session since.
+    /// The peer's latest SDP, if it has modified the session in this early dialog.
     updated_sdp: Option<String>,
 }
 

@@ -24,7 +24,7 @@ impl LegMachine {
     }
 
     pub(super) fn start_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>, refresh: bool) {
-        // The peer would no longer expect a 200 to its own INVITE.
+        // After our re-INVITE, the peer no longer expects a repeated 200 to its own INVITE, so disable that probe.
         self.ok_probe = None;
         let previous = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
         let had_offer = sdp.is_some();

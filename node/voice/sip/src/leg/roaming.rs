@@ -52,7 +52,7 @@ impl LegMachine {
         (self.dialog.flow, self.dialog.remote_target) = (flow, target);
         core.transport.retain_flow(&flow, limits::CALL_FLOW_TTL);
         self.emit(LegEvent::Moved);
-        // At the old address these would time out and end the call.
+        // Resend pending requests to the new address. At the old one they would time out and end the call.
         for key in &self.in_flight {
             core.resend(key, flow, |request| {
                 request.uri.clone_from(&self.dialog.remote_target);

@@ -11,8 +11,7 @@ use crate::message::{HeaderName, Method, Request, Response, SessionExpires};
 use crate::timer::LegTimer;
 use std::time::Duration;
 
-/// Clamps a peer's session interval, in seconds. The UAS may shorten it (RFC 4028 §9), and none of our timers exceeds
-/// the maximum.
+/// Clamps a peer's session interval, in seconds, to the supported range. RFC 4028 §9 allows the UAS to shorten it.
 fn clamp_interval(requested: u32) -> u32 {
     requested.clamp(limits::SESSION_INTERVAL_MIN_S, limits::SESSION_INTERVAL_MAX_S)
 }
@@ -146,8 +145,8 @@ impl LegMachine {
         }
     }
 
-    /// Learns the peer's Min-SE from a 422. Returns false if it is nothing new, since a retry would be rejected again
-    /// (RFC 4028 §7.4).
+    /// Learns the peer's Min-SE from a 422. Returns false unless it is a valid increase, since a retry would otherwise
+    /// be rejected again (RFC 4028 §7.4).
     pub(super) fn learn_min_se(&mut self, response: &Response) -> bool {
         let min_se = response.headers.number(&HeaderName::MinSe).unwrap_or(0);
         let is_new = self.dialog.min_se_s.max(limits::SESSION_INTERVAL_MIN_S - 1) < min_se

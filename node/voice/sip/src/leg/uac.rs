@@ -234,7 +234,7 @@ impl LegMachine {
         }
     }
 
-    /// Acknowledges a 2xx to a re-INVITE whose sender, the leg's previous owner, crashed before the ACK. Otherwise the
+    /// Acknowledges a 2xx to a re-INVITE that the leg's previous owner sent before it crashed. Without the ACK, the
     /// peer would end the call (RFC 3261 §14.2).
     fn ack_for_previous_owner(&mut self, core: &EndpointCore, number: u32, response: &Response) {
         // A higher CSeq belongs to a newer owner, which handles the response itself.

@@ -166,7 +166,7 @@ impl LegMachine {
         self.pending_invite()?;
         if self.defer_ok(&sdp) {
             if self.short_ack_timeout {
-                // A PRACK verifies the source just as an ACK does.
+                // Like an ACK, a PRACK proves that the source is not spoofed, so the short timeout applies to it too.
                 let timeout = core.intervals.scale(limits::SHORT_ACK_TIMEOUT);
                 self.arm(core, LegTimer::PrackTimeout, timeout);
             }
@@ -359,8 +359,8 @@ impl LegMachine {
         self.dialog.refresh_target(&request.headers);
         let sdp = request.sdp();
         self.uas_invite = Some(UasInvite::new(key.clone(), Arc::clone(request)));
-        // A session refresh changes nothing, so it bypasses the owner (RFC 4028 §7.4). While our own offer awaits a
-        // retry, only the owner knows which SDP is in effect.
+        // A session refresh changes nothing, so it is answered without involving the owner (RFC 4028 §7.4). The
+        // exception is while our own offer awaits a retry, when only the owner knows which SDP is in effect.
         if sdp.is_some() && sdp == self.dialog.remote_sdp && self.uac_invite.is_none() {
             let local_sdp = self.dialog.local_sdp.clone();
             return self.send_ok(core, local_sdp);
@@ -430,7 +430,7 @@ impl LegMachine {
     }
 }
 
-/// A final in-dialog response. A 500 invites a retry after one second (RFC 3261 §14.2).
+/// Builds a final in-dialog response. A 500 gets a Retry-After of one second (RFC 3261 §14.2).
 pub(super) fn final_response(request: &Request, status: u16) -> Response {
     let response = response_to(request, status, "", None);
     match status {

@@ -39,7 +39,7 @@ impl LegMachine {
             self.dialog.refresh_target(&request.headers);
         }
         if offer.is_none() {
-            // Only a session or target refresh, so it bypasses the owner.
+            // Without an offer this is only a session or target refresh, so it is answered without involving the owner.
             return self.accept_update(core, key, request, None);
         }
         // An unchanged offer can bypass the owner, except while our own offer is pending: `local_sdp` is then not the

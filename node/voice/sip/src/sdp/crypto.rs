@@ -1,8 +1,8 @@
 //! SRTP key exchange in SDP (SDES, RFC 4568).
 //!
 //! An `a=crypto` line carries the key for the packets that its author sends. Phones that require encryption offer
-//! `RTP/SAVP`. Those for which it is optional add such lines to `RTP/AVP` (RFC 8643), or offer one section per profile.
-//! All three are supported.
+//! `RTP/SAVP`. Phones with optional encryption either add `a=crypto` lines to `RTP/AVP` (RFC 8643), or offer one
+//! section per profile. All three forms are supported.
 //!
 //! Our key for a suite is fixed for the lifetime of the leg. It is read back from our last SDP, so any node that takes
 //! over the leg has it.
@@ -16,7 +16,7 @@ use strowger_types::srtp::{KEY_BYTES_MAX, MasterKey, SrtpKeys, Suite};
 
 use super::{LocalMedia, Media, NegotiateError, NegotiatedWebRtc, OfferRejection, Sdp};
 
-/// Some phones leave out the padding.
+/// Base64 with optional padding, which some phones omit.
 static BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),

@@ -23,8 +23,8 @@ pub fn codec_of(payload: &Payload) -> Option<Codec> {
     codec.filter(|codec| payload.rate == codec.clock_rate())
 }
 
-/// Initial telephone-event payload types and their clock rates; later offers keep the negotiated one. The second is
-/// only for phones with Opus.
+/// Default telephone-event payload types and their clock rates. Later offers keep the negotiated payload type. The 48
+/// kHz entry is offered only together with Opus.
 const EVENT_TYPES: [(u8, u32); 2] = [(101, 8_000), (102, 48_000)];
 /// Dynamic payload types (RFC 3551 §6).
 const DYNAMIC: std::ops::RangeInclusive<u8> = 96..=127;
@@ -44,7 +44,7 @@ pub struct LocalMedia {
     pub direction: Direction,
     /// Session id in `o=`; constant for a leg.
     pub session: u64,
-    /// Our last SDP. It gives the order of sections, and its version is kept if nothing changes.
+    /// Our last SDP. It determines the order of the media sections, and its version is reused if nothing changes.
     pub previous: Option<String>,
     /// If set, T.38 replaces audio: we offer nothing else, and accept it if the peer offers it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -138,9 +138,9 @@ pub fn offer(local: &LocalMedia) -> String {
             }
         }
     };
-    // RFC 3264 §8: earlier sections are retained, and rejected ones stay rejected. Fax and audio replace each other in
-    // the same section, unless the peer had a section for each; then each keeps its own, since some peers only look at
-    // the first audio section.
+    // A re-offer keeps all earlier `m=` sections, and rejected ones stay rejected (RFC 3264 §8). Fax and audio normally
+    // replace each other in the same section. If the peer used separate sections for them, each keeps its own, since
+    // some peers only look at the first audio section.
     let kind = ours.kind.clone();
     let mut media = vec![ours];
     if let Some(previous) = previous {
@@ -263,8 +263,8 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
     })
 }
 
-/// Restores our previous SDP after the peer rejected a newer one, with a version at least as high as the rejected
-/// one's. Some peers compare only versions, and would ignore our next change if it reused one they have seen.
+/// Restores our previous SDP after the peer rejected a newer one, but keeps the rejected SDP's higher `o=` version.
+/// Some peers compare only versions, and would ignore our next change if it reused a version they have seen.
 #[must_use]
 pub fn rollback_sdp(ours: &str, refused: &str) -> String {
     let (Ok(mut sdp), Ok(rejected)) = (super::parse(ours), super::parse(refused)) else {
@@ -406,7 +406,8 @@ fn negotiated_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Param
     }
 }
 
-/// The index for a section of this kind in our last SDP: one of the same kind, or else the active one.
+/// The position at which to put a section of this kind, given the sections of our last SDP: that of a section of the
+/// same kind, or else that of the active section.
 fn section_index(kind: &str, previous: &[Media]) -> usize {
     let position = |predicate: &dyn Fn(&Media) -> bool| previous.iter().position(predicate);
     position(&|media| media.kind == kind && media.port != 0)

@@ -217,7 +217,8 @@ fn parse_origin_line(value: &str) -> Result<Origin, &'static str> {
     if network != "IN" {
         return Err("network type is not IN");
     }
-    // Some phones send values that overflow 64 bits. Only our own need to be stable or increasing.
+    // Some phones send session IDs and versions that overflow 64 bits. Defaulting to 0 is safe, because only our own
+    // values need to be stable or increasing.
     Ok(Origin {
         user,
         session: session.parse().unwrap_or(0),

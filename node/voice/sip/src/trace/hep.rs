@@ -18,7 +18,7 @@ use strowger_supervisor::Inbox;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::sync::mpsc;
 
-/// How often the collector's name is resolved, and at most how often a failure is logged.
+/// The interval between DNS lookups of the collector, which also limits how often a failure is logged.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]
@@ -117,7 +117,8 @@ fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
     let (family, source_chunk) = if from.is_ipv4() { (2, 3) } else { (10, 5) };
     let ip_protocol = if flow.protocol.is_reliable() { 6 } else { 17 };
     let payload = payload(&captured.bytes);
-    // An upstream B2BUA correlates its legs with X-CID. Homer prefers our chunk over that header, so pass its value on.
+    // An upstream B2BUA may correlate its legs with an X-CID header. Homer prefers our correlation ID chunk over that
+    // header, so use the header's value for the chunk.
     let upstream = payload.lines().find_map(|line| {
         let (name, value) = line.split_once(':')?;
         name.eq_ignore_ascii_case("X-CID").then(|| value.trim())
@@ -150,7 +151,7 @@ fn frame(tag: [u8; 4], value: &[u8]) -> Option<Vec<u8>> {
     Some([tag.as_slice(), length.as_slice(), value].concat())
 }
 
-/// The redacted message, with a Content-Length that matches its body again.
+/// The redacted message, with Content-Length recomputed for the redacted body.
 fn payload(bytes: &[u8]) -> String {
     let text = redact_secrets(&String::from_utf8_lossy(bytes));
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));

@@ -209,8 +209,9 @@ impl ClientTx {
                 }
                 Effect::Nothing
             }
-            // A provisional response to an INVITE replaces Timer B with the ringing timeout, but both stay queued.
-            // `interval` is set to its maximum when the first fires, so that only the second times out.
+            // After a provisional response to an INVITE, Timer B no longer applies, but it is still queued ahead of the
+            // ringing timeout. Setting `interval` to `Duration::MAX` records that Timer B has fired, so that only the
+            // second timer ends the transaction.
             TransactionTimer::Timeout if is_retransmitting => Effect::Timeout,
             TransactionTimer::Timeout if self.state == State::Proceeding => {
                 if self.interval == Duration::MAX {

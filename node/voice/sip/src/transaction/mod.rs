@@ -102,8 +102,8 @@ impl TransactionKey {
         text.push_str(branch);
         // Writing to a string cannot fail.
         if !(branch.len() > BRANCH_COOKIE.len() && branch.starts_with(BRANCH_COOKIE)) {
-            // RFC 2543 peers: everything that stays the same between INVITE, its retransmission
-            // and its ACK.
+            // An RFC 2543 branch is not unique, so add the fields that an INVITE shares with its retransmissions and
+            // its ACK.
             let _ = write!(
                 text,
                 "|{}|{}|{}|{}",

@@ -36,7 +36,7 @@ pub(crate) enum Arrival {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AckMatch {
-    /// A 2xx, or no transaction here: the ACK is for the leg.
+    /// The ACK is for a 2xx, or matches no transaction, so it goes to the leg.
     Success,
     Refusal,
     /// Acknowledges our rejection over TCP: no duplicate can follow, so the transaction ends.

@@ -262,8 +262,8 @@ impl TransactionTable {
         }
     }
 
-    /// Removes a transaction answered by a leg that has since left this node. The response may have been lost, and the
-    /// returning leg must be able to send it again.
+    /// Removes a server transaction that was answered before its leg left this node. The response may have been lost,
+    /// so the leg must be able to send it again when it is restored here.
     pub(crate) fn remove_answered(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
         if shard.servers.get(key).is_some_and(|server| !server.is_open()) {
@@ -487,7 +487,7 @@ mod tests {
         };
         let flood = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_admitted(1, *number));
         assert_eq!(flood.count(), limits::TRANSACTIONS_SHARED);
-        // One of the others may share its counter with that source.
+        // Another host may hash to the same counter as the flooding source.
         let others = (2..100).filter(|host| is_admitted(*host, 0));
         assert!(others.count() > 90);
         assert!(is_admitted(TRUSTED, 0) && !is_admitted(1, limits::TRANSACTIONS_MAX));

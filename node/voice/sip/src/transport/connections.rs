@@ -1,8 +1,8 @@
 //! The TCP connection table: limits and eviction order.
 //!
-//! A connection is *in use* while a registration or call uses it. An unused one is closed after
-//! [`limits::CONNECTION_UNUSED_MAX`], or earlier when the table is full: the source with the most unused connections
-//! then loses its oldest. A new phone can therefore always connect, however many idle connections others hold.
+//! A connection is *in use* while a registration or call depends on it. An unused connection is closed after
+//! [`limits::CONNECTION_UNUSED_MAX`]. When the table is full, the oldest unused connections of the source with the most
+//! are evicted early. A new phone can therefore always connect, however many idle connections other sources hold.
 
 use super::rate_limit::source_key;
 use crate::limits;
@@ -109,7 +109,7 @@ impl ConnectionTable {
             unused.into_values().max_by_key(|connections| (connections.len(), std::cmp::Reverse(oldest(connections))));
         let mut victims = victims.unwrap_or_default();
         victims.sort_unstable();
-        // Spare at least one of several: it may belong to the phone that is connecting now.
+        // Evict at most half, rounded up, so that the newest survives: it may belong to a phone that is connecting now.
         let count = count.min(victims.len().div_ceil(2));
         let ids = victims.into_iter().take(count).map(|(_, id)| id);
         ids.filter_map(|id| self.close(id)).collect()

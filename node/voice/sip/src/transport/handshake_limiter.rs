@@ -1,8 +1,9 @@
 //! Limits concurrent TLS handshake work, so that a handshake flood cannot starve calls.
 //!
-//! A handshake costs as much as many messages, and distributed sources can start any number of them. Unlimited,
-//! thousands could be runnable ahead of each step of a call. With the limiter only a few are, and the rest wait for a
-//! permit or time out. A handshake holds no permit while it waits for its peer.
+//! Handshakes are CPU-intensive, and a distributed flood evades per-source rate limits. Without a global limit,
+//! thousands of handshake tasks could be scheduled ahead of each task that handles a call. With it, only a few are
+//! runnable at a time, and the rest wait for a permit or time out. A handshake holds no permit while it waits for its
+//! peer.
 
 use std::future::poll_fn;
 use std::pin::pin;

@@ -289,7 +289,8 @@ impl Transport {
     /// until the result is dropped. `None` if the address was not bound.
     pub(crate) async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         let binding = self.addresses.lock().remove(&ip)?;
-        // Must happen before any phone notices that its connection has closed.
+        // Blackhole the listeners before closing the connections, because phones reconnect as soon as they notice the
+        // close.
         let mut vacated = VacatedListeners::blackhole(binding.listeners);
         self.sockets.write().remove(&binding.udp);
         let connections = self.tcp.remove_local(ip);

@@ -162,7 +162,7 @@ async fn accept_loop(
             continue;
         };
         let now = Instant::now();
-        // A TLS handshake costs as much as many messages.
+        // TLS handshakes are CPU-intensive, so they are rate-limited too.
         if protocol.is_secure() && !transport.guard.admit_handshake(remote, now) {
             transport.stats.count_dropped(DropReason::RateLimited);
             continue;

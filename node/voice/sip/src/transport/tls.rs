@@ -1,8 +1,8 @@
 //! TLS: our server certificate, verification of the servers we connect to, and client certificate authentication (RFC
 //! 5922).
 //!
-//! We only connect to trunks and fixed devices. A phone is reached over the connection that it opened, since few phones
-//! have a certificate for their address.
+//! We open TLS connections only to trunks and fixed devices. A phone is reached over the connection that it opened,
+//! since few phones have a certificate for their address.
 
 use super::connections::PeerVerification;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};

@@ -2,8 +2,9 @@
 //!
 //! Datagrams are read into one buffer in bounded batches and handled inline, with no per-message task or queue.
 //!
-//! If traffic exceeds what these batches can absorb, the kernel would drop datagrams indiscriminately, including those
-//! of established calls. So during a flood each batch drains the socket, and only its first INVITEs may start a call.
+//! If traffic exceeds what these batches can absorb, the kernel drops datagrams indiscriminately, including those of
+//! established calls. So during a flood we read much larger batches to drain the socket, and admit only the first few
+//! new calls of each batch.
 
 use super::{BindError, Flow, SOCKET_BUFFER_BYTES, Transport, TransportHandler};
 use crate::limits;
@@ -29,8 +30,9 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindEr
         // On failover, a stopped process may still hold the address.
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;
-        // A burst of new calls must not crowd out messages of established ones. Without the privilege to exceed the
-        // system limit, the buffer is smaller and more is lost under overload.
+        // Use a large receive buffer, so that a burst of new calls does not crowd out messages of established ones.
+        // Exceeding the system limit requires a privilege; without it, the buffer is smaller and more datagrams are
+        // lost under overload.
         if setsockopt(&socket, RcvBufForce, &SOCKET_BUFFER_BYTES).is_err() {
             socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
         }

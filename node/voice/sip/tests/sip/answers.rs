@@ -1,4 +1,4 @@
-//! Which response carries the answer to our offer, and how long our 200 waits for its ACK.
+//! Tests for which response carries the SDP answer to our offer, and how long our 200 waits for its ACK.
 
 use std::time::{Duration, Instant};
 

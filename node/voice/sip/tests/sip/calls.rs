@@ -319,7 +319,7 @@ async fn callee_of_orphaned_dialog_gets_bye() {
             assert_eq!(callee_events.next().await, LegEvent::Acked { sdp: None });
         }
         assert_eq!(callee_events.next().await, ended(LegEndedBy::Peer, Some(41)));
-        // The address's next holder sends the BYE again.
+        // Sending the BYE again, as after a second failover, also gets a response.
         assert!(new.endpoint.end_dialog(dialog, 2, 41, None).await.is_ok());
     }
 }

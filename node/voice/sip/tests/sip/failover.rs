@@ -1,4 +1,4 @@
-//! A scripted caller whose INVITE is handled by more than one node.
+//! Failover tests in which a scripted caller's INVITE is handled by more than one node.
 
 use std::time::Duration;
 

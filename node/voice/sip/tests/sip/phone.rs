@@ -1,4 +1,4 @@
-//! The test phone against a minimal PBX: digest registration and a challenged call.
+//! Tests `Phone` against a minimal PBX: digest registration and a challenged call.
 
 use crate::common::{HandlerEvent, LOOPBACK, TestUa, events, next_token, sdp, test_ua};
 use std::time::SystemTime;

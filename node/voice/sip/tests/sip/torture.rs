@@ -1,5 +1,5 @@
-//! Unusual and malformed messages pass through a whole endpoint: valid ones are not refused, and invalid ones
-//! are answered, or dropped with a cause.
+//! Torture tests that feed unusual and malformed messages to a full endpoint. Valid messages must be accepted. Invalid
+//! ones must get an error response, or be dropped and counted.
 
 use crate::common::{HandlerEvent, QueueHandler};
 use std::sync::Arc;

@@ -1,11 +1,14 @@
 //! Decides which hosts a leg may exchange RTP with, based on how its far end is authenticated.
 //!
-//! A digest-authenticated far end may name any media host in its SDP. Its password may be stolen, so a host that sends
-//! no RTP itself receives only a few seconds of it. A static device is identified only by its source address, which can
-//! be spoofed, so its media is restricted to its signalling host; the same applies to guests. A trunk is also
-//! identified by address, but its media often comes from another host. Once the call is answered, that host is treated
-//! like one named by a phone, since phones behind a remote PBX may control the media address. Between our answer and
-//! the ACK it receives no RTP.
+//! A digest-authenticated far end may name any media host in its SDP. Its password may be stolen, so we stop sending
+//! after a few seconds unless that host sends RTP too.
+//!
+//! A static device is identified only by its source address, which can be spoofed, so its media is restricted to its
+//! signalling host. The same applies to guests.
+//!
+//! A trunk is also identified by address, but its media often comes from another host. We send no RTP to such a host
+//! between our answer and the ACK. After that it is treated like a host named by a phone, since phones behind a remote
+//! PBX may control the media address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -71,7 +74,8 @@ impl FarEnd {
         Self { host, trust, ..Self::UNKNOWN }
     }
 
-    /// A far end that we call at `host`. Only registered phones have a flow in their target.
+    /// The far end of an outgoing leg to `host`. A target with a flow is a registered phone, which has passed digest
+    /// authentication.
     pub fn for_callee(role: &LegRole, target: &LegTarget, host: IpAddr) -> Self {
         let trust = match role {
             LegRole::Trunk(..) | LegRole::Caller => FarEndTrust::Trunk,

@@ -1,13 +1,13 @@
 //! Raises an alarm when consecutive calls have no audio in either direction, as when a firewall drops all RTP. One-way
-//! audio detection does not catch this, because no single call looks wrong.
+//! audio detection misses this, because both legs of each call are equally silent.
 //!
-//! One such call proves nothing: both phones may be muted, or a test tool may be exercising only the signalling. The
-//! alarm therefore needs several calls from phones on several hosts, with no RTP received on the same node since.
-//! Phones use the addresses of several nodes, so every node tracks all calls in the cluster; the leader raises the
-//! alarm.
+//! A single silent call is not evidence of a fault: both phones may be muted, or a test tool may be exercising only the
+//! signalling. The alarm therefore requires several silent calls from phones on several hosts, and any RTP that a node
+//! receives resets its count. Phones are spread over several nodes, so every node tracks all calls in the cluster, and
+//! the leader raises the alarm.
 //!
-//! A trunk gets the same alarm if consecutive calls have audio only from the internal party. A single such call raises
-//! the one-way audio alarm while it lasts; this alarm stays until the carrier sends audio.
+//! The same alarm is raised for a trunk if consecutive calls have audio only from the internal party. Unlike the
+//! per-call one-way audio alarm, it stays active until the carrier sends audio.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
@@ -38,7 +38,8 @@ const WINDOW_MS: u64 = 600_000;
 const ALARM_TTL_MS: u64 = 86_400_000;
 /// Only this many of the most recent calls are tracked.
 const CALLS_MAX: usize = 64;
-/// After this long without audio from a carrier, silence from the other party would have been detected too.
+/// How long a carrier must be silent before its call counts. The delay allows time to detect whether the internal party
+/// is silent too.
 const CARRIER_SILENCE_MS: u64 = 3_000;
 /// The key of the cluster-wide alarm.
 const ALARM_KEY: &str = "talks";
@@ -57,7 +58,8 @@ struct Snapshot {
     silent: BTreeMap<CallId, SilentCall>,
     /// Nodes that have received RTP in the last few seconds.
     nodes_with_audio: BTreeSet<NodeId>,
-    /// Connected trunk calls, each with whether the carrier sends audio. If it does not, the internal party does.
+    /// Connected trunk calls, each with whether the carrier sends audio. A call with a silent carrier is listed only if
+    /// the internal party sends audio.
     trunk_calls: Vec<(TrunkName, CallId, bool)>,
 }
 
@@ -100,7 +102,7 @@ impl TrunkTracker {
     }
 }
 
-/// Silent calls since their node last received audio.
+/// Tracks silent calls. A node's calls are forgotten as soon as that node receives audio.
 #[derive(Default)]
 struct SilentCallTracker {
     calls: BTreeMap<CallId, SilentCall>,

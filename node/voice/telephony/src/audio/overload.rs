@@ -27,7 +27,8 @@ pub(crate) fn should_reject_call(shared: &Shared, site: &Site, line: (&Caller, &
         && shared.state.read().emergency_callback_target(site, line, wall()).is_none()
 }
 
-/// Without CPU for transcoding, restricts an outgoing leg to codecs that can be relayed to the caller's.
+/// If there is no CPU capacity for transcoding, restricts an outgoing leg to codecs that can be relayed to the caller
+/// unchanged.
 pub(crate) fn restrict_codecs(
     shared: &Shared,
     mut policy: MediaPolicy,
@@ -46,7 +47,8 @@ pub(crate) fn restrict_codecs(
     Ok(policy)
 }
 
-/// Admits a caller with the `offered` codecs, to be bridged to a party with codec `other`, or else to prompts.
+/// Checks that there is enough CPU capacity to answer a caller who offers `offered`. `other` is the codec of the party
+/// to be bridged, or `None` if the caller will hear prompts.
 pub(crate) fn admit_answer(
     shared: &Shared,
     policy: &MediaPolicy,
@@ -95,7 +97,8 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// The cheapest workload that the alarm reports as refused.
+/// The workload that the alarm reports as rejected at this CPU load: `Relay` for all new calls, or `Transcoding` for
+/// only those that need it.
 fn refused_at(load: u32, previous: Option<MediaWorkload>) -> Option<MediaWorkload> {
     [MediaWorkload::Relay, MediaWorkload::Transcoding].into_iter().find(|workload| {
         let margin = if previous == Some(*workload) { HYSTERESIS } else { 0 };

@@ -87,7 +87,7 @@ pub struct MediaSession {
     pub negotiated: Option<NegotiatedMedia>,
     /// The session that becomes active once the change is committed.
     pending: Option<NegotiatedMedia>,
-    /// Our side of an outstanding offer, until the far end answers.
+    /// The local media parameters of our outstanding offer, until the far end answers.
     proposed: Option<LocalMedia>,
     /// The far end's last SDP.
     remote_sdp: Option<String>,
@@ -141,8 +141,9 @@ impl MediaSession {
         Ok(Self::new(leg, policy, far_end, policy.dtmf_mode, local))
     }
 
-    /// Resumes a session as last negotiated, on its previous ports. If they are in use, it fails if `require_same_port`
-    /// is set, and otherwise takes other ports. On a different address it takes any ports.
+    /// Resumes a session as last negotiated. On the same address it reopens the previous ports; if they are in use, it
+    /// fails when `require_same_port` is set, and otherwise allocates new ones. On a different address it always
+    /// allocates new ports.
     pub fn resume(
         engine: &Engine,
         leg: LegId,
@@ -518,7 +519,7 @@ impl MediaSession {
         codecs.sort_by_key(|codec| (!is_compatible(codec), codec.is_wideband()));
     }
 
-    /// Our side for an answer: the codecs that we offer first, then the other accepted ones.
+    /// The local media parameters for an answer: the codecs that we would offer, followed by all other accepted ones.
     fn local_for_answer(&self) -> LocalMedia {
         let codecs = media_policy::merge_codecs(self.local.codecs.clone(), &self.accepted);
         LocalMedia { codecs, ..self.local.clone() }

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 
 use super::arp_ndp::Mac;
 
-/// After a failover the previous holder may answer for the address for a few more seconds, so only a claim that lasts
-/// longer is a conflict.
+/// How long another host must keep answering ARP or NDP for an address before that counts as a conflict. After a
+/// failover, the previous holder may answer for a few more seconds.
 const MIN_DURATION: Duration = Duration::from_secs(8);
 /// A conflict expires after this long without a claim. The address is probed several times in that period; see
 /// [`super::interface::PROBE_INTERVAL`].

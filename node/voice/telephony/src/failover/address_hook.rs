@@ -1,8 +1,9 @@
 //! The address hook: an operator-supplied command that moves a service address in the network, such as a hosting
 //! provider's floating IP.
 //!
-//! Each address has its own task, so its runs are ordered and delay nothing else. Every started `acquire` is followed
-//! by a `release` or a newer `acquire`; a marker file carries that obligation across a crash.
+//! Each address has its own task, so hook invocations for one address run in order and do not delay other addresses.
+//! Every `acquire` is eventually followed by a `release` or a newer `acquire`. A marker file records the pending
+//! release, so that it survives a crash.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -31,13 +32,14 @@ use tracing::{info, warn};
 const ATTEMPTS: u32 = 3;
 /// The initial retry delay.
 const RETRY: Duration = Duration::from_millis(500);
-/// The initial hold-down, during which a node declines an address after a handover. Only moving it back can test the
-/// hook.
+/// The initial hold-down: how long a node declines an address after handing it over because the hook failed. The
+/// hold-down has to expire, since the hook can only be tested by moving the address back.
 const HOLD_DOWN: Duration = Duration::from_secs(30);
-/// How many times either delay doubles.
+/// Maximum number of times that the retry delay and the hold-down are doubled.
 const DOUBLINGS: u32 = 6;
 const LEASE_POLL: Duration = Duration::from_millis(20);
-/// With the daemon's own shutdown, this stays below the unit's `TimeoutStopSec`.
+/// How long shutdown waits for the hooks. Together with the rest of the daemon's shutdown, this stays below the systemd
+/// unit's `TimeoutStopSec`.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of the end of standard error is kept for the alarm.
 const STDERR_BYTES: usize = 160;
@@ -50,7 +52,7 @@ pub(crate) trait HookOwner: Clone + Send + Sync + 'static {
     fn on_acquired(&self, address: IpAddr);
 }
 
-/// One period of holding an address.
+/// The assignment of an address to this node: its epoch and BGP MED.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AddressAssignment {
     pub epoch: u32,
@@ -174,7 +176,8 @@ impl Worker {
             let assignment = *desired.borrow_and_update();
             if let Some(assignment) = assignment {
                 failures = 0;
-                // A change kills a running `acquire`, which would take the address from its next holder.
+                // If the assignment changes, kill the running `acquire`: it could otherwise take the address away from
+                // its next holder.
                 tokio::select! {
                     biased;
                     _ = desired.changed() => continue,
@@ -185,7 +188,8 @@ impl Worker {
                 failures = failures.saturating_add(1);
                 continue;
             } else {
-                // The alarm explains the hold-down, so it lasts as long.
+                // Keep the alarm raised until the hold-down ends, so that operators can see why the node declines the
+                // address.
                 let until = self.hook.hold_downs.lock().get(&self.address).copied();
                 let remaining = until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()));
                 if timeout(remaining, desired.changed()).await.is_ok() {

@@ -1,9 +1,9 @@
 //! Probes the service addresses of the other nodes with SIP OPTIONS. A node whose firewall drops SIP cannot detect that
 //! itself: it is up and holds its addresses, but never receives a call.
 //!
-//! A failed probe counts only while a third node responds. Otherwise the problem may be local, or all firewalls may
-//! admit only the networks of phones and carriers. This therefore needs three nodes on one network (`takeover =
-//! "address"`). Routed addresses are not probed, since nodes need no route to them.
+//! A failed probe counts only if a third node responds in the same round. Otherwise the problem may be on the probing
+//! node, or every firewall may admit only the networks of phones and carriers. The check therefore needs three nodes on
+//! one network (`takeover = "address"`). Routed addresses are not probed, since nodes need no route to them.
 
 use std::collections::BTreeMap;
 use std::io;

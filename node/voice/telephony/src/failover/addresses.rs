@@ -44,10 +44,11 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// How often barred addresses are rechecked.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(3);
-/// If another node has held an address for this long, no foreign host is using it.
+/// Once another node has held an address for this long, an earlier conflict with a foreign host is assumed to be
+/// resolved.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
-/// Phones disconnected by an address release either reconnect within this time, or late enough to reach the next
-/// holder.
+/// How long the listeners stay open after an address is released, so that phones that reconnect immediately are not
+/// refused. Later attempts reach the next holder.
 const RECONNECT_WINDOW: Duration = Duration::from_millis(200);
 
 pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
@@ -80,7 +81,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
         systemd::report_alive(WatchdogCheck::Addresses);
         let pause = if done { POLL_INTERVAL } else { RETRY_INTERVAL };
         tokio::select! {
-            // A fenced node applies no entry that would wake it.
+            // Fencing needs its own wake-up, because a fenced node applies no more log entries.
             () = guard.cancelled(), if is_watched => {}
             _ = changed.changed() => {}
             _ = site.changed() => {}
@@ -351,7 +352,8 @@ async fn handle_acquire_error(shared: &Shared, progress: &mut ReconcileState, ad
         let next = bar.remedy();
         warn!(code = code::BIND, %address, reason, next, "cannot acquire service address");
     }
-    // Demo nodes share all of 127.0.0.0/8. If the port is in use there, another of them has it and is about to exit.
+    // Demo nodes share all of 127.0.0.0/8. A port in use there belongs to another demo node that is about to exit, so
+    // it is not reported.
     let is_shared = address.is_loopback() && !is_on_link(address);
     if !(is_shared && bar == AddressBarReason::PortInUse) {
         report_barred(shared, address, bar).await;
@@ -554,9 +556,9 @@ async fn is_bar_resolved(shared: &Shared, row: &AddressRow, reason: &AddressBarR
     let address = row.address;
     let is_reachable = || row.routed || interface::reachability_error(address).is_none();
     match reason {
-        // A running process gains no capabilities.
+        // Capabilities cannot be gained without a restart.
         AddressBarReason::PermissionDenied => false,
-        // `routed::monitor` lifts these.
+        // `routed::monitor` lifts these bars.
         AddressBarReason::NoBgpSession | AddressBarReason::HookFailed => false,
         AddressBarReason::NotLocal => interface::is_local_address(address),
         AddressBarReason::NoNetwork | AddressBarReason::LinkDown => is_reachable(),

@@ -1,7 +1,7 @@
-//! Finds this host's BGP sessions by their TCP connections (sock_diag(7)).
+//! Detects this host's BGP sessions from their TCP connections (sock_diag(7)).
 //!
-//! This works with any routing daemon and needs no access to it. A dead daemon has no connection, and the router closes
-//! a hung daemon's connection when BFD expires. It does not show whether the router accepts our routes.
+//! This works with any routing daemon and needs no access to it. If the daemon dies, its connections close; if it
+//! hangs, the router closes them when BFD times out. The check cannot tell whether the router accepts our routes.
 
 use std::io::{self, Read, Write};
 use std::net::IpAddr;
@@ -45,7 +45,8 @@ impl BgpSessions {
         Self { port, scanned_at: None, last_scan: Vec::new(), established: Vec::new() }
     }
 
-    /// The peers with a session. A new connection must appear in two scans, which a rejected OPEN does not.
+    /// The peers with an established session. A new connection counts only once it appears in two consecutive scans,
+    /// which filters out short-lived ones whose BGP OPEN is rejected.
     pub fn peers(&mut self, now: Instant) -> io::Result<Vec<IpAddr>> {
         let socket = Socket::new(AF_NETLINK.into(), Type::DGRAM, Some(NETLINK_SOCK_DIAG.into()))?;
         // The kernel responds within the system call.

@@ -1,8 +1,8 @@
-//! The state of a leg that is stored in its row, so that another node can resume it.
+//! Leg checkpoints: the state stored in a leg's row, so that another node can resume the leg.
 //!
-//! For a caller's leg this is the INVITE without credentials, plus our answer if there is one. The next owner sends the
-//! answer again; a caller that has already received it just acknowledges it again. For any other leg, and for a
-//! caller's leg after its session has changed, it is the dialog.
+//! A caller's leg stores the INVITE without credentials, plus our answer if there is one. The next owner sends the
+//! answer again; a caller that has already received it just repeats its ACK. Any other leg stores its dialog, as does a
+//! caller's leg once its session has been renegotiated.
 //!
 //! The SDP may contain SRTP keys, and a browser's DTLS-SRTP keys are stored alongside. Such a checkpoint is encrypted
 //! before it is proposed, so that no key appears in plaintext in the log, on disk or in a backup.
@@ -54,7 +54,7 @@ pub struct SrtpCheckpoint {
     pub rollovers: Vec<Rollover>,
     /// A browser's DTLS-SRTP keys.
     pub keys: Option<SrtpKeys>,
-    /// The quadrant of our RTP sequence numbers ([`strowger_media::sequence`]).
+    /// Which quarter of the sequence number space our RTP stream is in ([`strowger_media::sequence`]).
     pub quadrant: u8,
 }
 
@@ -69,7 +69,7 @@ pub struct KeyedCheckpoint {
     /// A browser's DTLS-SRTP keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<StoredKeys>,
-    /// The quadrant of our RTP sequence numbers.
+    /// Which quarter of the sequence number space our RTP stream is in.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     quadrant: u8,
 }
@@ -159,8 +159,8 @@ impl Checkpoint {
         Some((keyed.checkpoint, srtp))
     }
 
-    /// Encodes the checkpoint for its row. It is encrypted if it has keys or a quadrant, which the positional format
-    /// lacks.
+    /// Encodes the checkpoint for its row. The encrypted format is used if there are secrets to protect, and also for a
+    /// non-zero quadrant, because the plain positional format has no field for it.
     pub fn encode(self, srtp: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
         if srtp.keys.is_none() && srtp.quadrant == 0 && !self.has_secrets() {
             return encoding::encode_positional(&self);

@@ -1,7 +1,9 @@
-//! Routed service addresses in the kernel: the address on `lo`, and a host route that the routing daemon announces.
+//! Manages routed service addresses in the kernel. Each consists of the address on `lo` and a host route, which the
+//! routing daemon announces.
 //!
-//! The route's metric decreases with every move of the address, and `packaging/dist/bird/strowger.conf` sends it as the
-//! MED. Its preferred source is the address itself, which ties the announcement to the address's lifetime.
+//! The route's metric decreases every time the address moves, so that routers prefer the newest holder;
+//! `packaging/dist/bird/strowger.conf` sends it as the BGP MED. The route's preferred source is the address itself, so
+//! the announcement ends when the address expires.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -22,15 +24,17 @@ use super::netlink::Netlink;
 
 /// The index of `lo` in every network namespace.
 const LOOPBACK: u32 = 1;
-/// Marks our routes; unassigned in `rt_protos`.
+/// The routing protocol ID that identifies our routes. It is unassigned in `rt_protos`.
 const PROTOCOL: u8 = 74;
 /// The main table: the only one from which Linux deletes an IPv4 route together with its source address.
 const TABLE_IPV4: u32 = 254;
-/// An IPv6 route only loses its source, so it goes into a table where a leftover forwards nothing.
+/// When its source address is removed, an IPv6 route stays behind. It therefore goes into a separate table, where a
+/// leftover route does not affect forwarding.
 const TABLE_IPV6: u32 = 7_401;
-/// Where the routing daemon puts the routes of other holders.
+/// The table into which the routing daemon imports the routes announced by other nodes.
 const TABLE_LEARNED: u32 = 7_400;
-/// Outlasts a failover between two other nodes, and the initial update of a new BGP session.
+/// How long a yielded address must have no other route before it is restored. This is longer than a failover between
+/// two other nodes, and than the initial update of a new BGP session.
 const RESTORE_AFTER: Duration = Duration::from_secs(3);
 
 /// The routed addresses that this process holds.
@@ -52,7 +56,8 @@ struct HeldRoute {
 }
 
 impl HeldRoute {
-    /// True once a yielded address has been vacant for [`RESTORE_AFTER`] without interruption.
+    /// True once the routers have had no route to a newer holder of a yielded address for [`RESTORE_AFTER`] without
+    /// interruption.
     fn poll_restore(&mut self, is_vacant: bool, now: Instant) -> bool {
         self.vacant_since = (self.is_yielded && is_vacant).then_some(self.vacant_since.unwrap_or(now));
         self.vacant_since.is_some_and(|since| now >= since + RESTORE_AFTER)
@@ -106,13 +111,14 @@ impl HostRoutes {
         }
     }
 
-    /// Yields addresses whose routers report a newer holder, and restores them for emergency calls once that route is
-    /// gone. They keep their old metric, so the newer holder wins wherever it is reachable.
+    /// Gives up (yields) each address for which the routers report a route to a newer holder. If that route disappears,
+    /// the address is restored, so that emergency calls work. It keeps its old metric, so the newer holder still wins
+    /// wherever it is reachable.
     pub async fn follow_routers(&self, bgp_peers: &[(IpNet, IpAddr)], has_session: impl Fn(IpAddr) -> bool) {
         let Ok(netlink) = &self.netlink.handle() else {
             return;
         };
-        // Without the lock, for which a failover may be waiting.
+        // Query the routes before taking the lock, so as not to block a failover.
         let Ok(routes) = learned_routes(netlink).await else {
             return;
         };
@@ -121,7 +127,8 @@ impl HostRoutes {
             let is_superseded = routes.iter().any(|route| {
                 supersedes(route, *address, local_metric) && is_from_own_router(route, *address, bgp_peers)
             });
-            // Without a session, a missing route says nothing about the successor.
+            // Without a BGP session no routes are learned, so a missing route does not mean that the newer holder is
+            // gone.
             let is_vacant = !is_superseded && has_session(*address);
             if entry.poll_restore(is_vacant, Instant::now()) {
                 warn!(%address, "the routers lost the newer holder of this service address; restoring it");
@@ -177,7 +184,8 @@ async fn install(netlink: &Handle, address: IpAddr, entry: &mut HeldRoute) {
 }
 
 async fn withdraw(netlink: &Handle, address: IpAddr) {
-    // Routes first: the kernel sends no event for those that go with the address. Each epoch may have left one.
+    // Delete the routes first: the kernel sends no netlink event for routes that it removes along with the address.
+    // There may be one route per epoch.
     loop {
         let request = netlink.route().del(host_route(address));
         if request.execute().await.is_err() {
@@ -233,8 +241,9 @@ fn supersedes(route: &RouteMessage, address: IpAddr, local_metric: u32) -> bool 
     route.attributes.contains(&RouteAttribute::Destination(address.into())) && route.attributes.iter().any(is_lower)
 }
 
-/// The gateways of a learned route are the routers that report it. Those of another network may see a successor that
-/// this address's peers cannot reach. Without `bgp_peers` or a gateway, every route counts.
+/// True if the route was learned from one of the address's own BGP peers, judging by its gateways. A router on another
+/// network may see a newer holder that those peers cannot reach. If the address has no `bgp_peers` entry or the route
+/// has no gateway, the route always counts.
 fn is_from_own_router(route: &RouteMessage, address: IpAddr, bgp_peers: &[(IpNet, IpAddr)]) -> bool {
     let mut gateways: Vec<&RouteAttribute> = route.attributes.iter().collect();
     for attribute in &route.attributes {

@@ -1,7 +1,7 @@
 //! Reports this host's networks, backup status and free disk space to the cluster.
 //!
-//! `apply` derives the consequences: which service addresses a site may use, which node holds them, and whether the
-//! cluster accepts new work.
+//! From these reports, the state machine decides which service addresses a site may use, which node holds them, and
+//! whether the cluster accepts new work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +64,8 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     let mut refreshed_at: Option<Instant> = None;
     loop {
         let disk = Arc::clone(&shared.disk);
-        // Read before the flag file, which is created before the wipe.
+        // Read the wipe index before checking the flag file. The file is created before a wipe, so this order never
+        // sees the wipe without its flag.
         let wiped = shared.cluster.wiped_index();
         let check = task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
         let (disk_status, awaits_postgres) = check.await.unwrap_or((DiskStatus::default(), true));

@@ -362,7 +362,8 @@ impl Interfaces {
     async fn announce(self: Arc<Self>, address: IpAddr) {
         let started = tokio::time::Instant::now();
         for delay in ANNOUNCE_SCHEDULE {
-            // Even an expired timer would delay the calls' audio by a millisecond or two.
+            // Skip the sleep for the first announcement: even an expired timer would delay call audio by a millisecond
+            // or two.
             if !delay.is_zero() {
                 tokio::time::sleep_until(started + delay).await;
             }

@@ -1,5 +1,5 @@
-//! This node's cluster jobs: those of [`strowger_actors::membership`], precomputing business hours, and suspending SIP
-//! without a lease.
+//! This node's cluster background jobs: runs the jobs of [`strowger_actors::membership`], precomputes business hours,
+//! and suspends SIP while the node has no lease.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -187,7 +187,8 @@ async fn enforce_lease(shared: Arc<Shared>) {
         let remaining = shared.cluster.lease_remaining();
         let valid = !remaining.is_zero() || shared.cluster.lease_valid();
         let survivability = shared.survivability().inspect(|survivability| survivability.set_lease_valid(valid));
-        // A silent party of an emergency call has not moved to another node, and must keep receiving audio.
+        // With uncertain ownership, the engine assumes that a silent party has moved to another node. That is not so in
+        // an emergency call, whose parties must keep receiving audio.
         let no_emergency = || survivability.is_none_or(|survivability| survivability.pinned_addresses().is_empty());
         shared.engine.set_ownership_uncertain(remaining.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {

@@ -1,5 +1,6 @@
-//! Relays SIP messages between nodes: a message for a leg goes to the leg's owner, and a message that must be sent from
-//! another node's address goes to the holder, as does a new call that arrived just before its address moved.
+//! Relays SIP messages between nodes. A received message for a leg goes to the leg's owner. A message that must be sent
+//! from another node's address goes to the holder of that address, as does a new call that arrived just before its
+//! address moved.
 //!
 //! Forwarding is unacknowledged, like a datagram: SIP retransmits what is lost. A message is forwarded at most once.
 
@@ -52,9 +53,10 @@ pub fn leg_of(token: LegToken) -> LegId {
     LegId::from_parts(token.index, token.n)
 }
 
-/// Polls for a leg that this node does not know yet.
+/// How many times to poll for a leg that this node does not know yet.
 const UNKNOWN_LEG_POLLS: u32 = 20;
-/// Polls for a leg that is being resumed, if the transport is reliable, and for an address that is being bound.
+/// How many times to poll for a leg that is being resumed (on reliable transports only), or for an address that is
+/// being bound.
 const MAX_POLLS: u32 = 500;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

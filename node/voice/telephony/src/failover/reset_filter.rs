@@ -17,12 +17,14 @@ use tracing::{debug, warn};
 
 use crate::Shared;
 
-/// The addresses expire after twice this time, so a node that never returns leaves no effective rule.
+/// How often the rule is renewed. Its addresses expire after twice this time, so the rule stops matching if the node
+/// never restarts.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// How long `nft` may run.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maintains the rule for all floating service addresses, so that a failover changes nothing.
+/// Maintains the rule for all floating service addresses, including those of other nodes, so that it needs no update on
+/// failover.
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut site, mut cluster) = (wakes.site(), wakes.cluster());
     let (mut installed, mut due, mut has_warned) = (Vec::new(), Instant::now(), false);

@@ -4,8 +4,8 @@
 //! the phone does not notice until it next sends, perhaps minutes later, and is unreachable until then. The next holder
 //! of the service address therefore sends it an empty, out-of-window TCP segment from the lost connection's address and
 //! port. The phone responds with the sequence numbers that it expects (RFC 9293 §3.10.7.4). This host has no such
-//! connection and resets it (§3.5.2), so the phone can re-register immediately. Some, such as baresip, wait for their
-//! next refresh.
+//! connection and resets it (§3.5.2), so the phone can re-register immediately. Some phones, such as baresip, still
+//! wait for their next registration refresh.
 //!
 //! The connections are taken from the registrations. A segment for a connection that the phone has also closed is
 //! harmless. Some NATs drop out-of-window segments, so phones behind them notice later.

@@ -1,7 +1,9 @@
-//! A witness transfers leadership to a server, and delays declaring the last server down.
+//! Special behaviour of a witness, a node that votes but carries no calls. If it becomes leader, it transfers
+//! leadership to a server (a node that does carry calls). It also delays declaring the last server down.
 //!
-//! If only the link between two sites fails, a witness leader would keep both up, although neither can relay SIP or
-//! replicate recordings to the other. A server leader declares the other site down and takes over its calls.
+//! The transfer matters when only the link between two sites fails. A witness leader would still reach both and keep
+//! both up, although neither can relay SIP or replicate recordings to the other. A server leader instead declares the
+//! other site down and takes over its calls.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,11 +15,12 @@ use tracing::info;
 use crate::Shared;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Allows the failover that made this node leader to finish.
+/// Delay before the transfer, so that the failover that made this node leader can finish.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
-/// Every transfer pauses commits, so a server that cannot lead is not tried constantly.
+/// Minimum time between transfer attempts. Each one pauses commits, so a server that cannot become leader must not be
+/// retried constantly.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
-/// About as long as a SIP transaction waits for the stalled node.
+/// How long to delay declaring the last server down: about as long as a SIP transaction would wait for a stalled node.
 const LAST_SERVER_GRACE: Duration = Duration::from_secs(30);
 
 pub(super) async fn yield_leadership(shared: Arc<Shared>) {
@@ -45,7 +48,8 @@ fn successor(shared: &Shared) -> Option<u64> {
     })
 }
 
-/// Delays `NodeDown` while no server could take over. It would only end calls that survive if their node has merely stalled.
+/// Delays `NodeDown` while no other server could take over. Declaring the node down would then only end its calls,
+/// which survive if it has merely stalled.
 #[derive(Default)]
 pub(super) struct LastServerGrace {
     since: Option<Instant>,

@@ -55,7 +55,7 @@ impl FaxTransfer {
                 timezone: site.timezone.clone(),
                 slow: failures > 0,
             },
-            // Some carriers accept T.38 and then do not carry it.
+            // Retries alternate between G.711 and T.38, because some carriers accept T.38 but fail to carry it.
             allows_t38: spec.t38 && failures.is_multiple_of(2),
         })
     }
@@ -68,7 +68,7 @@ impl FaxTransfer {
         self.attempt.is_some()
     }
 
-    /// Returns when the call can be ended. `attach` connects the modem's link to the leg.
+    /// Runs the transfer, and blocks until the call can be ended. `attach` connects the modem's socket to the leg.
     pub(crate) fn run(&self, shared: &Shared, attach: impl FnOnce(&Arc<UnixDatagram>) -> bool) {
         let outcome = self.transmit(shared, attach);
         let committed = match (self.attempt, &outcome) {

@@ -23,8 +23,8 @@ fn bridged_peer(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegI
     is_bridged.then_some(partner)
 }
 
-/// Shorter than human reaction time: a hangup this soon after the answer was decided before it, and the two messages
-/// crossed.
+/// Shorter than human reaction time. A caller who hangs up this soon after the answer cannot be reacting to it, so the
+/// two messages crossed in transit.
 const REACTION_TIME: Duration = Duration::from_millis(100);
 
 /// Handles RTP, DTMF or an RTCP report from a leg's far end. A guest's call may be waiting for this.
@@ -115,7 +115,7 @@ impl LegTable {
         qualities.collect()
     }
 
-    /// The legs whose statistics have changed since the last call.
+    /// The legs whose statistics have changed since they were last taken.
     pub fn take_quality_updates(&self, now: Instant) -> Vec<PeerQualityReport> {
         let mut legs = self.legs.lock();
         let updates = legs.iter_mut().filter_map(|(leg, entry)| {

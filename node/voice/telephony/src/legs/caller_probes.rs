@@ -33,7 +33,8 @@ use crate::signalling::options;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay before the first probe. Many calls are answered or rejected by then.
 const FIRST_PROBE_DELAY: Duration = Duration::from_secs(3);
-/// Longer than the time spent waiting for an unresponsive phone, so that probes do not overlap.
+/// The interval between probes. It exceeds the time spent waiting for an unresponsive phone, so that probes do not
+/// overlap.
 const PROBE_INTERVAL: Duration = Duration::from_secs(13);
 /// A phone that does not respond for this long is dead. It is retried meanwhile, so neither packet loss nor a brief
 /// network outage ends a call.

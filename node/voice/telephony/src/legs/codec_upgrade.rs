@@ -17,7 +17,7 @@ use crate::Shared;
 use crate::audio::media_policy::{self, MediaPolicy};
 use crate::audio::session::MediaSession;
 
-/// A re-INVITE has to wait for the caller's ACK, and for any other offer.
+/// Delay between attempts. The re-INVITE cannot be sent before the caller's ACK, or while another offer is outstanding.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const ATTEMPTS: u32 = 8;
 
@@ -27,7 +27,7 @@ pub(super) fn is_possible(shared: &Shared, policy: &MediaPolicy, offered: &[Code
         && shared.state.read().calls.get(&policy.call).is_some_and(|call| call.emergency.is_none())
 }
 
-/// Starts the upgrade if a leg has just completed a caller's first bridge.
+/// Starts the upgrade when a caller is first bridged. `leg` may be either side of the bridge.
 pub(super) fn on_bridged(shared: &Arc<Shared>, leg: LegId) {
     let Some(other) = shared.legs.sole_peer(leg) else {
         return;

@@ -1,7 +1,7 @@
-//! Trunk legs that keep ringing across a failover.
+//! Continues trunk legs that were still ringing when their node failed.
 //!
-//! The INVITE is sent with the previous owner's Call-ID, tag, CSeq and branch. A carrier that already has it
-//! retransmits its last response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
+//! The new owner resends the INVITE with the previous owner's Call-ID, tag, CSeq and branch. A carrier that already has
+//! it retransmits its last response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
 
 use std::time::Instant;
 
@@ -35,7 +35,7 @@ impl NodeLegs {
     }
 }
 
-/// True while the carrier may hold the previous owner's SDP offer.
+/// True while the carrier may still be using the previous owner's SDP offer.
 pub(super) fn has_stale_offer(shared: &Shared, leg: LegId) -> bool {
     shared.legs.with_entry(leg, |entry| entry.has_stale_offer) == Some(true)
 }

@@ -3,8 +3,9 @@
 //! The RTP engine relays telephone events and in-band tones with the media when both legs use the same mode. All other
 //! combinations are converted here.
 //!
-//! A phone may send each digit in two modes. The first to arrive counts; once a phone has duplicated a telephone event
-//! in an INFO, only its events count. In IVR and PIN entry, in-band tones count whatever was negotiated.
+//! A phone may send each digit in two modes at once, in which case the first to arrive is used. Once a phone has sent a
+//! digit both as a telephone event and as INFO, only its telephone events are used. During IVR and PIN entry, in-band
+//! tones are accepted regardless of the negotiated mode.
 //!
 //! Feature codes must not reach the other party. The engine therefore holds back digits that may be part of one, and
 //! each digit is queued here until the call actor has determined its recipient. The other party receives all remaining
@@ -189,7 +190,7 @@ pub(super) fn inject(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
     }
 }
 
-/// Like an INFO digit, a generated one is not in the media stream.
+/// A digit from an API command. It is treated like an INFO digit, because neither is in the media stream.
 fn generated_digit(digit: DtmfDigit, ms: u32) -> Option<PendingDigit> {
     let digit = Digit::from_char(digit.as_char())?;
     Some(PendingDigit::held(DtmfPress { digit, ms }, TrunkDtmfMode::Info))

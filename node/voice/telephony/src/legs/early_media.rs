@@ -1,7 +1,7 @@
 //! Provisional responses on outgoing legs: early media, and local ringback in its absence (RFC 3960, RFC 5009).
 //!
-//! A leg that has sent SDP is bridged before it answers. While any leg of its call rings, the RTP engine fills in
-//! ringback, because only the engine sees whether audio arrives.
+//! A leg that has sent SDP is bridged before it answers. While any leg of the call is ringing, the RTP engine plays
+//! ringback whenever no early media arrives. The engine does this because only it can see whether audio is arriving.
 
 use strowger_actors::ports::LegEvent;
 use strowger_media::{Engine, Ringback};

@@ -80,8 +80,9 @@ fn bye_crossed_answer(shared: &Shared, leg: LegId) -> bool {
     shared.legs.hung_up_at_answer(leg, &others, Instant::now())
 }
 
-/// Handles a 481 response to a probe. If the dialog survives, the probe was an OPTIONS: a re-INVITE follows
-/// immediately, unless the far end always responds with 481 and was probed recently.
+/// Handles a 481 response to a probe. If the dialog still exists, the probe was an OPTIONS, and the 481 is
+/// double-checked with an immediate re-INVITE. That is skipped for a far end that rejects every OPTIONS with 481 and
+/// was probed recently.
 fn on_unknown_dialog(shared: &Shared, leg: LegId) {
     let sip = shared.legs.sip_leg(leg);
     if sip.is_none_or(|sip| sip.dialog().is_none()) {

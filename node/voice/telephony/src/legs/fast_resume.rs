@@ -5,8 +5,8 @@
 //! moved to another address needs its dialog immediately, for the re-INVITE. Pre-warmed ports ([`super::prewarm`]) only
 //! have to be bridged.
 //!
-//! This module makes no decisions: it bridges a call only if the actor would do exactly that, and the actor adopts each
-//! leg in whatever state it is. All other calls, and any that hit an error, are left to their actors.
+//! This is purely an optimisation: a call is bridged only if its actor would do exactly the same, and the actor later
+//! adopts each leg in its current state. All other calls, and any that hit an error, are left to their actors.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -223,8 +223,9 @@ impl NodeLegs {
 }
 
 /// Waits until the calls that failed over with this epoch of a service address are bridged. The address is announced
-/// only afterwards: until then phones send to the previous holder's host, whose kernel may still relay their RTP. After
-/// a heartbeat loss that host has probably lost power, so this returns immediately.
+/// only afterwards, because until then phones send to the previous holder's host, whose kernel may still be relaying
+/// their RTP. Returns immediately if the failover was triggered by lost heartbeats, since that host has then probably
+/// lost power.
 pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
     let (address, epoch) = {
         let state = shared.state.read();

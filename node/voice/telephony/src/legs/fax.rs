@@ -6,8 +6,8 @@
 //!
 //! T.38 is not encrypted, so a leg that requires encryption uses passthrough. Browsers do not support T.38.
 //!
-//! The checkpoints of both legs hold the negotiated SDP, so a fax survives failover. If the node failed between the two
-//! commits, the leg that is alone on T.38 reverts to audio.
+//! The checkpoints of both legs hold the negotiated SDP, so a fax survives failover. If the node failed after only one
+//! leg's switch to T.38 was committed, that leg reverts to audio.
 
 mod terminal;
 
@@ -84,7 +84,8 @@ fn bridged_peer(shared: &Shared, leg: LegId) -> Option<LegId> {
 }
 
 /// Handles a T.38 offer that must be relayed to the other leg, or that collides with an offer of ours. Returns false
-/// for all other offers: they are answered immediately, even if ours is awaiting a retry, which the SIP leg then drops.
+/// for all other offers, which are answered immediately. If an offer of ours is awaiting a retry at that point, the SIP
+/// leg drops it.
 pub(super) fn on_offer(shared: &Shared, leg: LegId, offer: &str) -> bool {
     // Most offers are audio-only; avoid parsing those twice.
     let has_image = offer.contains("m=image");

@@ -110,7 +110,8 @@ impl NodeLegs {
         // The engine refuses changes to a leg that has just ended.
         let changed = match audio {
             Audio::Silence | Audio::Fax | Audio::Bot(_) => engine.stop_playing(key).and_then(|()| engine.unbridge(key)),
-            // An empty mix sends silence: a carrier that latches sends no audio before it receives some.
+            // An empty mix sends silence. That is needed because a carrier that uses RTP latching sends no audio until
+            // it has received some.
             Audio::Amd(phase) => engine.mix(key, &[]).and_then(|()| engine.start_amd(key, *phase)),
             Audio::Bridge(other) => engine
                 .stop_playing(key)

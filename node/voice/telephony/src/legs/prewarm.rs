@@ -36,7 +36,7 @@ pub(super) struct Prewarm {
     calls: Mutex<HashMap<CallId, Box<PrewarmedCall>>>,
     /// Read-locked while a call is being pre-warmed.
     opening: RwLock<()>,
-    /// When a node was last reported as nearly silent.
+    /// When a node was last reported as close to its heartbeat timeout.
     heartbeat_lost_at: Mutex<Option<Instant>>,
 }
 
@@ -154,7 +154,8 @@ impl NodeLegs {
         }
     }
 
-    /// Speculation must not use up ports that real calls need.
+    /// True if less than half of the RTP ports are in use. Pre-warming is speculative, so it must not take ports that
+    /// real calls need.
     fn has_spare_ports(&self) -> bool {
         let (engine, state) = (&self.shared.engine, self.shared.state.read());
         // Behind a public address, the port range is divided among the service addresses.

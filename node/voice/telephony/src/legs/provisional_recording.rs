@@ -1,7 +1,7 @@
 //! Recordings that [fast resume](super::fast_resume) starts before the call has an actor.
 //!
-//! The actor adopts one by starting the same recording, which continues without a gap. It cannot stop what it has not
-//! started, so until then a pause, a hangup or another failover stops the recording here.
+//! The actor adopts such a recording by starting the same one, which continues without a gap. Until then the actor does
+//! not know about it and cannot stop it, so this module stops it on a pause, a hangup or another failover.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,13 +16,14 @@ use tokio::sync::Notify;
 use super::NodeLegs;
 use crate::Shared;
 
-/// Shorter than the recorder's 30 ms delay, so that audio after a pause is not recorded. Checking after each
-/// log entry instead would be quadratic during a failover, when every call commits.
+/// How often provisional recordings are checked. It is shorter than the recorder's 30 ms delay, so that audio after a
+/// pause is not recorded. Checking after each log entry instead would be quadratic during a failover, when every call
+/// commits.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub(super) struct ProvisionalRecordings {
-    /// Locked while the recorder is started or stopped, so that neither overtakes an adoption.
+    /// Stays locked while the recorder is started or stopped, so that neither races with an adoption.
     calls: Mutex<HashMap<CallId, RecordedLegs>>,
     started: Notify,
 }

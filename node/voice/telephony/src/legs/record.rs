@@ -56,7 +56,7 @@ impl NodeLegs {
         }
     }
 
-    /// Returns the sources of both channels.
+    /// Starts the recorder on these legs, and returns the legs recorded on each of its two channels.
     pub(super) fn attach_recorder(&self, recorded: &RecordedLegs) -> [Vec<LegKey>; 2] {
         let now = self.shared.state.read().meta.now.max(wall());
         let channels = [&recorded.customers, &recorded.others];
@@ -129,7 +129,7 @@ impl NodeLegs {
     }
 }
 
-/// Checks a voicemail for speech if its caller does not wait for the confirmation.
+/// Checks a voicemail for speech when its caller has left without waiting for the save confirmation.
 async fn check_voicemail_silence(shared: Arc<Shared>, message: RecordingId) {
     let end = loop {
         tokio::time::sleep(limits::MESSAGE_POLL_INTERVAL).await;

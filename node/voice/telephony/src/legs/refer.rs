@@ -60,7 +60,8 @@ fn report_refer(
     (to, replaces): (&Uri, Option<&Replaces>),
     is_committed: bool,
 ) {
-    // The failed attempt is committed, so that a transferor who hangs up is recalled.
+    // If the Replaces dialog is unknown, the failed attempt is still committed, so that a transferor who hangs up is
+    // called back.
     let unknown = shared.state.read().has_level(3).then_some(OtherLeg::UNKNOWN);
     let replaced_leg =
         replaces.and_then(|dialog| find_leg(shared, dialog).or_else(|| leg_without_tag(shared, dialog)).or(unknown));

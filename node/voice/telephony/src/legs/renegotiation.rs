@@ -155,8 +155,9 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
     }
 }
 
-/// A probe was rejected. After a 481, an agent's or called extension's phone has rebooted, and its leg ends as on a
-/// timeout: the caller is requeued or gets failure treatment. After an outage, a BYE may have been lost instead.
+/// Handles a rejected dialog probe. A 481 from an agent's or called extension's phone means that it has rebooted, so
+/// its leg ends as if it had timed out: the caller is requeued or gets failure treatment. This does not apply if the
+/// phone may simply have hung up while its BYE was lost in an outage.
 pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
     let is_called_phone = {
         let state = shared.state.read();

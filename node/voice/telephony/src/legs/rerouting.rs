@@ -7,8 +7,8 @@
 //! The phone is probed with OPTIONS first: a NAT may drop packets from another address, and an unanswered re-INVITE
 //! would end the call.
 //!
-//! A phone behind NAT or on a connection is followed to its next registration instead. If its RTP stops before that,
-//! the leg is recovered.
+//! For a phone behind NAT or on a connection-oriented transport, the dialog instead moves to the phone's next
+//! registration. If its RTP stops before then, the phone is redialled (leg recovery).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -142,7 +142,8 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     Some(())
 }
 
-/// `None` if the leg has ended or the engine is overloaded. The query blocks, so it runs on another thread.
+/// The number of RTP packets received on a leg; `None` if the leg has ended or the engine is overloaded. The query
+/// blocks, so it runs on another thread.
 pub(super) async fn packets_received(shared: &Arc<Shared>, leg: LegId) -> Option<u64> {
     let shared = Arc::clone(shared);
     let stats = task::spawn_blocking(move || shared.engine.stats(leg_key(leg)));

@@ -1,7 +1,7 @@
-//! Phones that change their address during a call.
+//! Handles phones that change their address during a call.
 //!
-//! The SIP leg follows in-dialog requests automatically. This module follows a phone that only re-registers, and
-//! carries either kind of move into the RTP latch and the checkpoint.
+//! The SIP leg already switches to the new address when it receives an in-dialog request from there. This module also
+//! handles a phone that only re-registers. In both cases it updates the allowed RTP source and the checkpoint.
 //!
 //! A phone is recognised by the Call-ID of its registration, which it keeps until it restarts (RFC 3261 §10.2.4). Its
 //! extension, Contact and even `+sip.instance` may be shared with another phone.
@@ -22,8 +22,8 @@ use crate::Shared;
 use crate::audio::allowed_hosts::FarEndTrust;
 use crate::registrar::bindings;
 
-/// Registrations are polled, because any node may commit them. Also the shortest time between the checkpoints of two
-/// moves, so that a flapping phone cannot fill the log.
+/// The poll interval for registrations, which any node may commit. It is also the minimum time between two checkpoints
+/// of a leg's moves, so that a flapping phone cannot fill the log.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl LegEntry {
     }
 }
 
-/// Follows re-registrations, and commits the checkpoints that were deferred.
+/// Moves dialogs to their phones' new registrations, and commits deferred checkpoints.
 pub async fn watch_roaming(shared: Arc<Shared>) {
     let mut interval = ticker::aligned_interval(INTERVAL);
     loop {

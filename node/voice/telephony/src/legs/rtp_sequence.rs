@@ -1,4 +1,5 @@
-//! Checkpoints the quadrant of a leg's outgoing RTP sequence numbers, so that its next owner starts ahead of them.
+//! Checkpoints the quadrant of a leg's outgoing RTP stream, that is, which quarter of the sequence number space it is
+//! in. After a failover, the next owner can then start ahead of every sequence number already sent.
 
 use strowger_actors::ports::LegEvent;
 use strowger_media::{LegStats, sequence};
@@ -9,7 +10,8 @@ use super::{LegEntry, report_event};
 use crate::Shared;
 
 impl LegEntry {
-    /// Must be called before the media session opens.
+    /// Restores the checkpointed quadrant, and picks a starting sequence number ahead of it. Must be called before the
+    /// media session opens.
     pub(super) fn restore_rtp_sequence(&mut self, quadrant: u8) {
         self.rtp_quadrant = quadrant;
         self.far_end.sequence_start = Some(sequence::after_failover(quadrant));
@@ -17,12 +19,13 @@ impl LegEntry {
 
     /// The event that commits a new quadrant. If the dialog is not ready, the next stats report retries.
     fn enter_quadrant(&mut self, quadrant: u8, vault: &Vault) -> Option<LegEvent> {
-        // Browsers keep state per SSRC.
+        // Browsers track sequence numbers per SSRC, so their legs need no quadrant.
         let is_browser = self.session.as_ref()?.dtls_keys().is_some();
         if quadrant == self.rtp_quadrant || is_browser || self.moved_at.is_some() {
             return None;
         }
-        // After a lost connection, the flow may name a private Contact. The next owner needs the NAT's address.
+        // After a lost connection, the flow may point to the phone's private Contact address. Do not checkpoint that,
+        // since the next owner needs the NAT's public address.
         let flow = self.sip.as_ref()?.dialog()?.flow;
         let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
         if is_unconnected && self.stored_invite.is_none() && flow.remote.ip() != self.far_end.host {

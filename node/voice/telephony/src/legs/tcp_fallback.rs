@@ -11,7 +11,8 @@ use tracing::debug;
 
 use super::{LegEntry, NodeLegs, ended_event, report_event};
 
-/// A listening phone accepts within this time. Firewalls drop the SYN instead of rejecting it.
+/// A phone that is listening accepts the connection within this time. The timeout is needed because firewalls drop the
+/// SYN instead of rejecting it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl NodeLegs {

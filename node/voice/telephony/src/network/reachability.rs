@@ -24,7 +24,8 @@ struct Topology<'a> {
 }
 
 impl Shared {
-    /// The warning for each trunk that no service address reaches. Host names count once they are resolved.
+    /// Returns a warning for each trunk that no service address can reach. A host name is checked only once it has been
+    /// resolved.
     pub fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
         let topology = {
             let state = self.state.read();
@@ -65,7 +66,8 @@ impl Shared {
 }
 
 impl Topology<'_> {
-    /// A trunk that `responds` has a return route, however asymmetric.
+    /// Describes the routing problem between the service addresses and `peer`, if any. If the trunk `responds`, its
+    /// return route evidently works, so asymmetric routing is not reported.
     fn diagnose(&self, trunk: &TrunkSpec, peer: IpAddr, responds: bool) -> Option<String> {
         let declared = self.site.trunk_network(trunk).or_else(|| self.site.peer_network(peer));
         let mut candidates = declared.map_or(&self.site.service_addresses, |network| &network.addresses).clone();
@@ -106,7 +108,8 @@ impl Topology<'_> {
         }
     }
 
-    /// A default route can hide a missing one. The trunk may still respond, because another node probes it.
+    /// Describes the problem if `peer` is routed through the wrong subnet, as when a default route hides a missing one.
+    /// This is reported even if the trunk responds, since the node that probes it may be a different one.
     fn wrong_egress(&self, addresses: &[IpAddr], peer: IpAddr) -> Option<String> {
         let routers =
             self.bgp_peers.iter().filter(|(routed, _)| addresses.iter().any(|address| routed.contains(address)));
@@ -125,7 +128,8 @@ impl Topology<'_> {
         ))
     }
 
-    /// Addresses that cannot move may leave a node without one on the network of `facing`.
+    /// Describes the problem if some address group has no member on the network of `facing`. This matters only with
+    /// re-INVITE failover, where addresses cannot move between nodes.
     fn incomplete_group(&self, facing: IpAddr) -> Option<String> {
         let network = self.plan.get(&facing).filter(|_| self.site.failover == FailoverMode::Reinvite)?.network;
         let primary = |(address, member): (&IpAddr, &GroupMembership)| member.lead.unwrap_or(*address);

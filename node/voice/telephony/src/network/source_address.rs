@@ -1,7 +1,8 @@
-//! Source address selection: which member of a call's address group faces a peer.
+//! Source address selection: picks which address of a call's address group to use towards a peer.
 //!
-//! A peer that has contacted us stays on that network. Towards others, the trunk's `network` decides, then the
-//! networks' `peers`, then the routing table. Media uses the network of the leg's signalling.
+//! A peer that has contacted us is answered on the same network. For any other peer, the network is chosen by the
+//! trunk's `network` setting, then by the networks' `peers` lists, then by the routing table. Media uses the same
+//! network as the leg's signalling.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
@@ -92,7 +93,7 @@ impl Shared {
         self.source_address(anchor, server.ip(), Some(trunk))
     }
 
-    /// The address that anchors calls to this one.
+    /// The primary address of this address's group, at which its calls are anchored.
     pub fn primary_address(&self, address: IpAddr) -> IpAddr {
         let address = self.fallback_anchor(address).unwrap_or(address);
         self.state.read().primary_address(address)

@@ -63,9 +63,10 @@ fn target_status(state: &State, phone: &(TenantId, Extension), target: &LegTarge
             PhoneConnection::Reconnected(same.target())
         };
     }
-    // An address move between two live nodes has no timestamp. Its phones are therefore expected to reconnect until
-    // their registrations expire, except those cut off by an earlier node failure. A phone that is no longer registered
-    // at this target has probably re-registered since the leg was created.
+    // When an address moves between two live nodes, the time of the move is not recorded. Its phones are therefore
+    // expected to reconnect at any time until their registrations expire, unless an earlier node failure had already
+    // cut them off. If the phone is no longer registered at this target, it has probably re-registered since the leg
+    // was created.
     let failed_at = last_failure_at(state, flow);
     let is_expected = || old.is_none_or(|old| old.seen_at > failed_at);
     let is_recent_loss = state.meta.now.since(failed_at) < RECONNECT_WINDOW_MS;

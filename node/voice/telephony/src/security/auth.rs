@@ -193,7 +193,7 @@ fn verify(
     let is_banned = || {
         let state = shared.state.read();
         let is_banned = state.is_account_banned(shared.node, source, attempt.account)
-            // Generated passwords cannot be guessed.
+            // Phone and softphone logins are exempt, because their generated passwords cannot be guessed.
             || !has_own_login(site, &account)
                 && state.is_login_blocked(source, (&site.tenant, &lines));
         // A registered phone is exempt, so that an attacker behind the same NAT cannot lock it out.
@@ -219,8 +219,8 @@ fn verify(
             Ok(line)
         }
         (DigestVerdict::Stale, _) => Err(SenderIdentity::Challenge { stale: true }),
-        // The phone still has a line that was unassigned, or the softphone an old login. The password is valid, so this
-        // is not a guess.
+        // The phone is using a line that has been unassigned, or the softphone an old login. The password is valid, so
+        // this does not count as a guess.
         (DigestVerdict::Valid, None) if has_own_login(site, &account) => Err(SenderIdentity::InvalidCredentials),
         (verdict, _) => {
             let is_guess = verdict == DigestVerdict::Valid
@@ -425,7 +425,8 @@ fn check_credentials(
     let verifier = &shared.verifier;
     let verdict = verifier.verify(digest, source, method, ha1.unwrap_or_default(), SystemTime::now());
     match verdict {
-        // UDP sources can be spoofed, so only a response to our own nonce counts as a guess.
+        // A stale nonce is never reported as a wrong password: UDP sources can be spoofed, so only a response to our
+        // own nonce counts as a guess.
         DigestVerdict::Stale => verdict,
         _ if ha1.is_none() || !site.digest.contains(&algorithm) => DigestVerdict::Invalid,
         _ => verdict,

@@ -1,10 +1,11 @@
 //! Per-extension rate limits on this node, which contain the damage from a stolen password or a spoofed address.
 //!
 //! Each extension has separate budgets for calls, emergency calls, registrations and subscriptions. Part of each is
-//! reserved for sources with little recent activity, so that the legitimate owner of a stolen password can still call.
-//! Registration refreshes have their own budget per phone. A static device is identified only by its source address,
-//! which can be spoofed; a spoofed INVITE is never followed by an ACK, so its unacknowledged calls are capped. Trunks
-//! have a similar, higher cap.
+//! reserved for sources with little recent activity, so that the legitimate user can still call while an attacker
+//! abuses the password. Registration refreshes have their own budget per phone.
+//!
+//! A static device is identified only by its source address, which can be spoofed. A spoofed INVITE is never followed
+//! by an ACK, so a device's unacknowledged calls are capped. Trunks have a similar, higher cap.
 //!
 //! The node file's trusted networks are exempt, with one exception: an extension's RTP port quota applies regardless of
 //! source.
@@ -100,7 +101,7 @@ const UNACKED_PER_TRUNK: usize = 500;
 /// RTP port pairs per call: one for the caller, one for the callee.
 const PORTS_PER_CALL: usize = 2;
 
-/// One extension's quota of these port pairs.
+/// The per-extension quota, given the total number of port pairs.
 fn port_quota(pairs: usize) -> usize {
     (pairs * limits::EXTENSION_PORTS_PERCENT / 100).max(PORTS_PER_CALL)
 }

@@ -3,8 +3,8 @@
 //! Failures are counted per source address and account. After a few, that pair's digest responses are not checked for a
 //! while: they are challenged again, exactly like a wrong response. Other phones behind the same address are
 //! unaffected, as is the same account elsewhere. A phone registered from the address has its own budget, so that an
-//! attacker behind the same NAT cannot lock it out. Knowing the phone's port, Contact or instance gains only that
-//! second budget.
+//! attacker behind the same NAT cannot lock it out. An attacker who imitates the phone's port, Contact or instance
+//! gains only the few attempts in that second budget.
 //!
 //! Only responses to a challenge sent to the same source are counted, so that spoofed datagrams cannot get an innocent
 //! source blocked.

@@ -14,11 +14,12 @@ use crate::registrar::bindings;
 
 /// Whether a request from `remote`, inside a trunk's network, comes from an internal phone rather than the trunk.
 ///
-/// A phone either answers our challenge, or names an extension that is registered or has its static device on the same
-/// host. A phone that has just booted is not registered yet, but names an extension in our domain.
+/// It counts as a phone's if it has digest credentials for our realm, or names an extension that is registered or has
+/// its static device on the same host. A phone that has just booted is not registered yet, so naming an extension in
+/// our domain is enough too.
 ///
-/// `is_trunk_host` means that the trunk lists exactly this host. The PBX there may have callers with the same numbers,
-/// so a name then counts only from the phone's own port.
+/// `is_trunk_host` means that the trunk lists exactly this host. A PBX there may have callers with the same numbers as
+/// our extensions, so the extension must then match on the source port as well.
 pub fn is_internal_phone(
     state: &State,
     site: &Site,

@@ -1,5 +1,6 @@
-//! Gives the transports the known phones, trunks and static devices, even before they send anything. Their rate limits
-//! are separate from those of guests at the same addresses, and their TCP connections are kept open.
+//! Supplies the SIP transports with the list of known phones, trunks and static devices, even before these send
+//! anything. Known peers are rate-limited separately from guests at the same addresses, and their TCP connections are
+//! kept open.
 //!
 //! The list comes from the replicated state, so that the new holder of an address knows its phones after a failover.
 

@@ -21,7 +21,7 @@ use crate::Shared;
 const PARAMETER: &str = "proof=";
 /// A proof is valid for at least this long, and at most twice as long.
 const VALID_MS: u64 = 60_000;
-/// Hex digits in a proof, 4 bits each. Guesses get no response.
+/// The length of a proof in hex digits, 4 bits each.
 const PROOF_HEX_DIGITS: usize = 16;
 
 /// Issues and verifies proofs. They are valid only on the issuing node, until it restarts.

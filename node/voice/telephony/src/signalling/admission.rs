@@ -209,7 +209,8 @@ fn emergency_instance<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option
     may_be_emergency.then(|| shared.local_instance()).flatten()
 }
 
-/// The number to route. Without quorum or disk space, only emergency calls and their callbacks have one.
+/// The number to route the call to. Without quorum or disk space, this is `None` for everything but emergency calls and
+/// their callbacks.
 fn admissible_number(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<String> {
     if !owner.is_local && owner.has_disk_space() || is_emergency_call(site, from, &to) {
         return Some(to);
@@ -328,7 +329,8 @@ fn acquire_permits(
     }
     let source = invite.flow().remote.ip();
     if from.extension.is_none() && has_replaces {
-        // A Replaces INVITE has no number for which a trunk call could be refused, and a guest can never replace a leg.
+        // No check applies here: a trunk's INVITE with Replaces has no number that could be refused, and a guest's is
+        // always rejected later.
         return Ok(CallPermits::default());
     }
     let Some(extension) = &from.extension else {
@@ -520,7 +522,8 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         }
     };
     arrival.committed(Instant::now());
-    // Quorum was lost within the lease.
+    // The commit can fail if quorum was lost while the lease was still valid. An emergency call then goes to the
+    // node-local instance.
     if let Err(reason) = reply
         && is_emergency_call(&admitted.site, &admitted.from, &admitted.to)
         && let Some(local) = shared.local_instance()
@@ -654,7 +657,7 @@ fn rejection_response(invite: &IncomingInvite, cause: Cause) -> Response {
     response
 }
 
-/// Phones display the reason phrase.
+/// A descriptive reason phrase for the cause, which phones display to the user.
 fn reason_phrase(cause: Cause) -> Option<&'static str> {
     Some(match cause {
         Cause::OUTBOUND_CALL_LIMIT => "Outbound call limit reached",

@@ -1,8 +1,8 @@
 //! Auto-answer requests: for click-to-call and click-to-answer, for administrators who monitor a call, for agents who
 //! enable it for queue calls, and for paging and intercom.
 //!
-//! Invariant: a phone that another person may be using never has its microphone opened, except by an administrator, or
-//! by intercom if the site enables it.
+//! Invariant: auto-answer opens the microphone, so it is never requested of a phone that someone else may be using,
+//! except by an administrator, or for intercom if the site enables it.
 
 use strowger_model::call::{CallRow, LegRole};
 use strowger_sip::message::HeaderName;

@@ -31,7 +31,7 @@ pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled:
         let extension_key = (site.tenant.clone(), extension.clone());
         state.last_caller(&extension_key).map(str::to_owned)
     };
-    // If there is no number, the code is routed unchanged, and reports that to the phone.
+    // If there is no number to return, the code is routed unchanged, and its handler reports that to the caller.
     let directory = shared.directories.for_site(site);
     last.and_then(|last| returnable_number(site, &directory, from, last)).unwrap_or(dialled)
 }

@@ -1,5 +1,5 @@
-//! The SIP endpoint calls these functions on its receiving tasks: anything that may wait is
-//! spawned.
+//! The callbacks through which the SIP endpoint hands requests to the telephony layer. They run on the endpoint's
+//! receive tasks, so any work that may wait is spawned.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -111,7 +111,8 @@ impl Handler for SipHandler {
     }
 
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
-        // Without quorum the holder is unreachable. In the private state the address has none.
+        // Without quorum the address's holder is unreachable, so use the node-local state. The address has no holder
+        // there, and the message is sent from one of this node's own addresses.
         let is_cut_off = !self.shared.cluster.lease_valid();
         let survivability = self.shared.survivability().filter(|survivability| is_cut_off && survivability.is_seeded());
         peer_relay::forward_to_holder(

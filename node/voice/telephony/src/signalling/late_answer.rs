@@ -66,7 +66,8 @@ pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> boo
     if !should_play(shared, leg, cause) || sip.ack(None).is_err() {
         return false;
     }
-    // Without remote SDP, the answer event has yet to reach `on_crossed_answer`, which plays the notice.
+    // If the SDP answer has not been applied yet, the answer event is still on its way to `on_crossed_answer`, which
+    // plays the notice.
     !is_negotiated || play_notice(shared, leg, sip)
 }
 

@@ -1,4 +1,4 @@
-//! One WebSocket from `connected` to `stop`, with write and ping timeouts.
+//! A Media Streams WebSocket connection, from the `connected` message to `stop`, with write and ping timeouts.
 
 use std::time::{Duration, Instant};
 
@@ -49,7 +49,8 @@ impl Connection {
         self.write(Message::text(text)).await
     }
 
-    /// A broken connection is left for `receive` to report, after the server's last messages.
+    /// Sends a message, and fails only on timeout. A broken connection is reported by `receive` instead, once the
+    /// server's last messages have been read.
     async fn write(&mut self, message: Message) -> Result<(), Failure> {
         let written = timeout(self.timeout * limits::STREAM_STALL_FACTOR, self.socket.send(message)).await;
         written.map(drop).map_err(|_| (BotFailure::Timeout, "write timed out (`timeout_s`)".to_owned()))
@@ -88,7 +89,8 @@ impl Connection {
         }
     }
 
-    /// Closes in the background. Without `stop`, the server keeps its context for the reconnect.
+    /// Closes the connection in the background. If we will reconnect, no `stop` message is sent, so that the server
+    /// keeps its context.
     pub(super) fn close(mut self, reconnects: bool, failure: Option<Failure>) {
         let code = match &failure {
             _ if reconnects => CloseCode::Restart,

@@ -19,7 +19,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config, tungstenite};
 
 use super::{Stream, protocol, with_server_text};
 
-/// The read buffer, and the longest response of a proxy.
+/// The size of the read buffer, and the maximum length of a proxy's response.
 const BUFFER_BYTES: usize = 8_192;
 
 pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -28,7 +28,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 pub(super) type Socket = WebSocketStream<Box<dyn Transport>>;
 type Error = Box<dyn std::error::Error>;
 
-/// Connects within the stream's timeout. The error names neither URL nor secrets.
+/// Connects within the stream's timeout. The error message contains neither the URL nor any secret.
 pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     let credential = Credential {
         cluster: stream.shared.cluster.clone(),
@@ -51,7 +51,8 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     socket.map_err(|body| with_server_text(format!("HTTP {}", head.status), &String::from_utf8_lossy(&body)))
 }
 
-/// The response carries the socket, or the body of a rejection.
+/// Performs the WebSocket handshake. The response's body is the socket on success, or the server's error body on
+/// rejection.
 async fn handshake(
     spec: &StreamSpec,
     header: Option<(&str, &str)>,

@@ -1,5 +1,7 @@
-//! Listen-only streams. They follow the recorder's sources and timing, so notice, opt-out, pause, hold and secure DTMF
-//! capture need no rules here. A failure never affects the call.
+//! Listen-only streams, which send a copy of a call's audio to a server.
+//!
+//! They use the same sources as the call recorder, and start and stop with it. The recording notice, opt-out, pause,
+//! hold and secure DTMF capture therefore apply to them automatically. A stream failure never affects the call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use super::connection::{Connection, Failure};
 use super::{Stream, runtime};
 use crate::{Shared, limits};
 
-/// The customer, and all other parties.
+/// The track names: `inbound` carries the customer, and `outbound` all other parties.
 const TRACKS: [&str; 2] = ["inbound", "outbound"];
 
 /// The running streams by recording and epoch, and by integration.
@@ -44,7 +46,7 @@ pub(crate) fn start_or_update(shared: &Arc<Shared>, recorded: &RecordedLegs, cha
     }
 }
 
-/// Sends silence from now on, which keeps a recogniser's session and timeline intact.
+/// Mutes the streams. They keep sending silence, so that a speech recogniser's session and timeline stay intact.
 pub(crate) fn mute(shared: &Shared, recorded: &RecordedLegs) {
     let taps = shared.streams.taps.lock();
     for tap in taps.get(&(recorded.recording, recorded.epoch)).into_iter().flat_map(BTreeMap::values) {
@@ -55,7 +57,7 @@ pub(crate) fn mute(shared: &Shared, recorded: &RecordedLegs) {
 fn streams_for(shared: &Arc<Shared>, recorded: &RecordedLegs) -> Option<Vec<Stream>> {
     let id = shared.legs.call_of(*recorded.customers.first().or(recorded.others.first())?)?;
     let state = shared.state.read();
-    // Voicemail and IVR answers are recordings of their own.
+    // Only the call recording is streamed, not voicemail or recorded IVR input.
     let call =
         state.calls.get(&id).filter(|call| call.recording.id == Some(recorded.recording) && !call.is_training())?;
     let streams = state.site(&call.tenant)?.streams_of(call).map(|(name, spec)| {

@@ -1,6 +1,6 @@
-//! The messages of Twilio Media Streams, and our additions `data`, `handover` and `error`.
+//! The messages of the Twilio Media Streams protocol, plus our extensions `data`, `handover` and `error`.
 //!
-//! The fuzz target includes this file, so it uses nothing else of this crate.
+//! The fuzz target includes this file directly, so it must not depend on the rest of this crate.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +65,7 @@ pub fn variable(value: Value) -> Option<String> {
     (text.len() <= TEXT_BYTES).then(|| text.replace(char::is_control, " "))
 }
 
-/// Writes the messages of one connection. The protocol's numbers are strings.
+/// Formats the outgoing messages of one connection. The protocol encodes numbers as JSON strings.
 pub struct Writer {
     stream: String,
     account: String,
@@ -81,7 +81,7 @@ impl Writer {
         Self { stream: format!("MZ{stream:032x}"), account, call, sequence: 0 }
     }
 
-    /// The second message.
+    /// The `start` message, which follows `connected`.
     pub fn start(&mut self, tracks: &[&str], parameters: &BTreeMap<String, String>) -> String {
         let body = json!({
             "streamSid": self.stream,
@@ -107,17 +107,17 @@ impl Writer {
         self.event("dtmf", json!({"track": "inbound_track", "digit": digit}))
     }
 
-    /// A mark that was reached.
+    /// The `mark` message, sent once playback has reached that mark.
     pub fn mark(&mut self, name: &str) -> String {
         self.event("mark", json!({"name": name}))
     }
 
-    /// Why a message was rejected.
+    /// The `error` message, which tells the bot why its message was rejected.
     pub fn error(&mut self, message: &str) -> String {
         self.event("error", json!({"message": message}))
     }
 
-    /// The last message.
+    /// The `stop` message, which ends the stream.
     pub fn stop(&mut self) -> String {
         let body = json!({"accountSid": self.account, "callSid": self.call});
         self.event("stop", body)

@@ -24,7 +24,8 @@ impl FallbackAddresses {
 }
 
 impl Shared {
-    /// The anchor of a fallback address. Only calls without quorum have one.
+    /// The service address that anchors the calls on a fallback address. Always `None` except on the node-local
+    /// instance.
     pub(crate) fn fallback_anchor(&self, address: IpAddr) -> Option<IpAddr> {
         if !self.is_local {
             return None;
@@ -32,7 +33,8 @@ impl Shared {
         self.fallbacks.0.lock().get(&address).copied()
     }
 
-    /// Binds and returns the address that replaces `source` towards `peer`, if this node has yielded `source`.
+    /// If this node has given up the service address `source`, binds and returns a host address to use towards `peer`
+    /// instead.
     pub(crate) fn bind_fallback(&self, source: IpAddr, peer: IpAddr) -> Option<IpAddr> {
         if !self.is_local || self.cluster.lease_valid() || is_local_host(source) {
             return None;
@@ -41,7 +43,7 @@ impl Shared {
         if endpoint.bound_for(address).is_some() {
             return Some(address);
         }
-        // Listed before it is bound, or `addresses::release_addresses_not_held` would release it.
+        // Register the address before binding it, or address reconciliation would release it.
         let anchor = self.primary_address(source);
         self.fallbacks.0.lock().insert(address, anchor);
         let _runtime = self.runtime.enter();

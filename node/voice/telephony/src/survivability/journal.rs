@@ -1,6 +1,7 @@
-//! The journal of calls connected without quorum: one file for each, until its CDR is committed.
+//! An on-disk journal of calls connected without quorum. Each call has one file, which is kept until its CDR is
+//! committed.
 //!
-//! No call waits for it. If the disk is full, the CDR is committed from memory.
+//! Calls never wait for the journal. If the disk is full, the CDR is committed from memory.
 
 use std::collections::BTreeMap;
 use std::path::Path;

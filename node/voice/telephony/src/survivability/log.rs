@@ -43,10 +43,10 @@ struct Inner {
     seeded_at: Option<u64>,
 }
 
-/// Captures only CDRs, since the machine holds its live state in memory.
+/// A row store that keeps only CDRs, since the state machine holds its live state in memory.
 #[derive(Default)]
 struct LocalRows {
-    /// Sorted. Empty except while the machine loads it.
+    /// The sorted rows copied from the replicated state. Empty except while the state machine is restoring from them.
     seed: Vec<(Table, Row)>,
     /// CDRs that are not committed yet.
     ended: BTreeMap<CallId, CdrRow>,

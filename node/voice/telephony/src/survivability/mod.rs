@@ -1,10 +1,11 @@
 //! Survivability: emergency calls and their callbacks on a node without quorum.
 //!
-//! Such calls run on a second [`Shared`], which has the same sockets and media engine, but a private state
-//! machine (`log`), legs and call actors of its own. They stay there when quorum returns, and cannot fail
-//! over. `journal` commits their CDRs.
+//! Such calls run on a second, node-local [`Shared`]. It uses the same sockets and media engine, but has its own
+//! unreplicated state machine (`log`), legs and call actors. The calls stay on that instance when quorum returns, and
+//! cannot fail over. `journal` commits their CDRs afterwards.
 //!
-//! Invariant: the node takes over no address and changes nothing replicated, since the others may be alive.
+//! Invariant: the node takes over no address and changes no replicated state, since the other nodes may still be
+//! running.
 
 pub(crate) mod fallback;
 mod journal;
@@ -26,7 +27,7 @@ use crate::Shared;
 /// After this time without a lease, REGISTER is answered from memory. An election takes less.
 const OUTAGE_THRESHOLD: Duration = Duration::from_secs(3);
 
-/// The expiry of such a registration. The phone's first refresh after the outage commits it.
+/// The expiry of a registration accepted during an outage. The phone's first refresh after the outage commits it.
 pub const REGISTRATION_S: u32 = 30;
 
 /// Handles emergency calls and registrations while this node has no quorum.

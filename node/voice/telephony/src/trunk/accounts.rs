@@ -6,7 +6,7 @@ use strowger_model::ids::TrunkName;
 use strowger_model::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::message::{HeaderName, NameAddr, Request, Uri};
 
-/// A shorter number is not taken as the base of a DID range.
+/// Minimum length of the base number of a DID range.
 const BASE_DIGITS_MIN: usize = 6;
 
 /// The trunk whose account best matches a request; the first one if none matches.
@@ -29,7 +29,8 @@ pub(super) fn best_match<'s>(
     })
 }
 
-/// Highest for the account's name, then for its number in any format, then by the length of its DID range's base.
+/// Scores how well the called `user` matches a trunk's account. The account name scores highest, then the account's
+/// number in any format, then a DID range, where a longer base number scores higher.
 fn score(site: &Site, trunk: &TrunkSpec, user: &str) -> Option<usize> {
     let account = trunk.account.as_ref()?;
     if user == account.user || user == account.login() {

@@ -1,4 +1,5 @@
-//! Passes a carrier's responses to automatic calls on to `apply`, where they feed the trunk's breaker.
+//! Reports a carrier's responses to automatically dialled calls to the state machine, which feeds them into the trunk's
+//! circuit breaker.
 
 use strowger_actors::ports::LegEvent;
 use strowger_model::breaker::dial::CarrierResponse;
@@ -10,7 +11,7 @@ use strowger_sip::transport::UNDELIVERED;
 use crate::Shared;
 use crate::legs::report_event;
 
-/// True for a campaign call, callback or fax that is dialling. There are none below feature level 3.
+/// True for a campaign call, callback or fax that is currently being dialled. Always false below feature level 3.
 pub(super) fn is_automatic(shared: &Shared, call: CallId) -> bool {
     shared.state.read().calls.get(&call).is_some_and(|call| call.auto_dialling().is_some())
 }

@@ -159,7 +159,8 @@ fn extract_dialled(
     other.or(Some(request_user))
 }
 
-/// The number for calls that give none: the account's user, unless the site defines only the trunk's fixed caller ID.
+/// The dialled number to assume for a call that specifies none. This is the account's user name, or the trunk's fixed
+/// caller ID if only that is one of the site's numbers.
 fn account_number(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Subscriber> {
     let account = &trunk.account.as_ref()?.user;
     let fixed_caller_id = match &trunk.caller_id {
@@ -184,7 +185,8 @@ pub fn srv_seed(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: Cal
         let spec = site.and_then(|site| site.trunks.get(&trunk.1));
         spec.is_some_and(|spec| spec.registrar().is_some())
     };
-    // Inverted, because the call id itself seeds the site's own destination weights.
+    // The call ID is inverted to get an independent seed, because the ID itself already seeds the choice among the
+    // site's weighted destinations.
     trunk.filter(registers).map_or(!call.0, |trunk| registration_srv_seed(shared, trunk))
 }
 

@@ -1,9 +1,9 @@
-//! Inbound trunk calls whose 200 is never acknowledged. Over UDP a trunk's source address can be spoofed, but the
-//! spoofer never receives our response, so no ACK follows.
+//! Handles inbound trunk calls whose 200 is never acknowledged. Over UDP a trunk's source address can be spoofed, but
+//! the spoofer never receives our response, so no ACK follows.
 //!
-//! Spoofed calls cannot be identified in advance, so none are rejected for it. After a few missing ACKs, unacknowledged
-//! calls may use only a small share of the trunk's channels ([`AckProof::Suspect`]), and an alarm is raised, since the
-//! path to the carrier may also be broken.
+//! Spoofed calls cannot be identified in advance, so no call is rejected on suspicion. After a few missing ACKs,
+//! unacknowledged calls may use only a small share of the trunk's channels ([`AckProof::Suspect`]), and an alarm is
+//! raised, since the path to the carrier may also be broken.
 //!
 //! A node has a limited number of slots for unacknowledged calls. When they run low, the oldest is evicted, as a TCP
 //! stack does with half-open connections (RFC 4987 §3.4): a real carrier needs its slot for only one round trip.

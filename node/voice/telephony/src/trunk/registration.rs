@@ -60,7 +60,8 @@ struct Settings {
     proxy: Option<Uri>,
     /// An external registrar gets this address as our contact.
     public: Option<PublicAddress>,
-    /// With several networks, the addresses that face the registrar. They change with the site and with DNS.
+    /// On a site with several networks, the local addresses used towards the registrar. They change with the site and
+    /// with DNS.
     sources: BTreeSet<IpAddr>,
 }
 
@@ -107,7 +108,8 @@ struct RegistrationClient {
 }
 
 impl RegistrationClient {
-    /// `None` while the address is not bound yet, or a node without quorum expects no emergency callback.
+    /// The current settings. `None` while the address is not bound yet, or if this node has no quorum and expects no
+    /// emergency callback.
     fn settings(&self) -> Option<Settings> {
         let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
         let bound = shared.endpoint()?.bound_addresses();

@@ -20,7 +20,7 @@ use crate::Shared;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum routes pending a check. Others are checked after a later call.
 const ROUTES_MAX: usize = 64;
-/// Any port will do: nothing is sent.
+/// An arbitrary destination port. The check only connects a UDP socket, and sends nothing.
 const PORT: u16 = 5_060;
 
 /// The route from one of our addresses to the host of a carrier.

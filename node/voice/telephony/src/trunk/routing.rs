@@ -1,5 +1,5 @@
-//! The next hop of a trunk's requests: its outbound proxy, and the servers that Record-Route, Contact and redirects
-//! may name. Requests never leave the trunk's addresses, and never fall back from TLS.
+//! Selects the next hop for a trunk's requests: the outbound proxy, or a server named in Record-Route, Contact or a
+//! redirect. Requests are only ever sent to the trunk's own addresses, and are never downgraded from TLS.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub fn loose_route(proxy: &Uri) -> String {
     }
 }
 
-/// The router for a leg over this trunk. It keeps the current site, so it needs no state lock.
+/// The router for a leg on this trunk. It holds a snapshot of the current site, so it needs no state lock.
 pub fn router(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>) -> Option<TrunkRouter> {
     let (tenant, name) = trunk?.clone();
     let site = Arc::clone(shared.state.read().site(&tenant)?);
@@ -64,7 +64,7 @@ fn flow_to(trunk: &TrunkSpec, dns: &DnsCache, ports: SipPorts, uri: &Uri, curren
     };
     let protocol = protocol_of(uri).unwrap_or(protocol);
     let is_downgrade = current.protocol.is_secure() && !protocol.is_secure();
-    // Wide `sources` also cover the private Contact of a peer behind NAT.
+    // A broad `sources` range may also cover the private Contact address of a peer behind NAT, which is not reachable.
     let is_behind_nat = is_private(remote.ip()) && !is_private(current.remote.ip());
     let is_usable = is_trunk_address(remote.ip()) && remote.is_ipv4() == is_ipv4 && !is_downgrade && !is_behind_nat;
     is_usable.then(|| Flow::new(protocol, SocketAddr::new(current.local.ip(), ports.port(protocol)), remote))

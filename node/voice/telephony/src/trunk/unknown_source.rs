@@ -1,5 +1,5 @@
-//! Raises an alarm for calls to DIDs that match no trunk's address and never answer the challenge. These usually come
-//! from a carrier address that is missing from the site: the calls fail, and leave no CDR.
+//! Raises an alarm for calls to DIDs from a source that matches no trunk and never answers the digest challenge. These
+//! usually come from a carrier address that is missing from the site: the calls fail, and leave no CDR.
 //!
 //! The state that guests can create here is bounded, and their calls are not logged.
 

@@ -87,7 +87,8 @@ fn by_command(pbx: &Pbx) {
     hang_up(&added, &colleague);
 }
 
-/// A phone with two calls dials its own conference room, and REFERs both parties to the focus URI in the response.
+/// A phone with two calls dials its own conference room, and sends each party a REFER to the conference focus URI from
+/// the response's Contact.
 fn by_button(pbx: &Pbx) {
     let [caller, host, third] = pbx.three_phones(["1516", "1517", "1518"]);
     let [call, first] = connect(&caller, &host, pbx.service(0));

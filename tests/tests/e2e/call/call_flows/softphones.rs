@@ -249,8 +249,8 @@ fn attended_transfer(fixture: &mut Fixture, caller: &mut Endpoint, callee: &mut 
     fixture.hang_up_and_check([third, caller, callee], &expected);
 }
 
-/// SIPp connects to one phone, calls another, and completes the transfer while that one is still ringing. The second
-/// phone then keeps ringing for the first.
+/// SIPp connects to `first`, calls `second`, and completes the transfer while `second` is still ringing. That phone
+/// keeps ringing, and is connected to `first` when it answers.
 fn semi_attended_transfer(fixture: &mut Fixture, first: &mut Endpoint, second: &mut Endpoint, idle: &mut Endpoint) {
     let (a, b) = (first.extension, second.extension);
     println!("{SIPP} transfers {a} to {b}, which is still ringing:");

@@ -104,7 +104,8 @@ fn forwarded_by_pbx(pbx: &Pbx) {
     assert_forwarded(&caller, (&on_no_answer, "no-answer"), pbx, "1431");
     let first_ring = callee.incoming(1, DEADLINE).expect("the callee rang first");
     first_ring.ended(DEADLINE).expect("ringing stops after two seconds");
-    // Unregister at the server where it registered: elsewhere this would only be a check of that server.
+    // Unregister at the service address that the phone registered with. The same REGISTER at another address would
+    // count only as a check of that server, and leave the binding in place.
     assert_eq!(callee.register(pbx.service(1431), 0), Some(200));
     assert_forwarded(&caller, (&on_unreachable, "unavailable"), pbx, "1431");
 }

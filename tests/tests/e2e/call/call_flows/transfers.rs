@@ -20,8 +20,9 @@ use crate::failover::reinvite::{assert_tone, auto_answer};
 /// Number prefixes of customers and of external transfer targets.
 const CUSTOMER: &str = "5551";
 const EXTERNAL: &str = "5550";
-/// Allowed difference between an agent's talk time and the phone's, since the former is measured from commit to commit.
-/// Customers who hang up stay connected to the target for at least three seconds.
+/// Allowed difference between an agent's recorded talk time and the one measured at the phone. They differ because the
+/// PBX measures from commit to commit. A customer who hangs up first talks to the target for at least three seconds, so
+/// crediting that time to the agent would exceed this tolerance.
 const TOLERANCE_MS: u64 = 2_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,7 +119,8 @@ impl Case {
         }
     }
 
-    /// Whether the customer moves into the consultation call: that call belongs to a queue, whose agent stays in it.
+    /// Whether the customer moves into the consultation call. This happens in an attended transfer to a queue, because
+    /// that queue's agent must stay in the call that they answered.
     fn joins_consultation(self) -> bool {
         (self.kind, self.target) == (TransferKind::Attended, Target::Queue)
     }

@@ -23,7 +23,7 @@ pub enum Protocol {
 impl Protocol {
     pub const ALL: [Self; 2] = [Self::Ami, Self::Csta];
 
-    /// Its scope in the interface inventory.
+    /// The scope under which this protocol's requests are listed in the interface inventory.
     pub fn scope(self) -> &'static str {
         match self {
             Self::Ami => "ami actions",

@@ -97,7 +97,8 @@ impl Interface {
         }
     }
 
-    /// `parents` are the references that lead here; a recursive schema is followed once.
+    /// Adds the fields of a JSON schema. `parents` holds the `$ref`s already followed, so that a recursive schema is
+    /// expanded only once.
     fn add_schema(&mut self, document: &Value, scope: &str, schema: &Value, parents: &[&str]) {
         if !schema.is_object() {
             return;
@@ -155,7 +156,8 @@ impl Interface {
         }
     }
 
-    /// The node file parser lists its keys when it rejects one that resembles none of them.
+    /// Adds the node file's keys. They come from the parser's error for an unknown key, which lists all valid keys if
+    /// none is similar.
     fn add_node_keys(&mut self) {
         let error = node_key_error("zzzzzzzz.qqqqqqqq");
         let (_, keys) = error.trim().split_once("valid keys: ").expect(&error);

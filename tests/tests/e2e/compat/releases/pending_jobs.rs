@@ -10,7 +10,9 @@ use crate::operations::provider_faults::mocks::smtp;
 
 const SMTP: &str = "smtp://127.0.0.88:2525";
 
-/// Three write-backs, a transcription, a fax, a reply, an archived object's deletion and a dead letter.
+/// Patterns for the requests that the level 2 fixture's pending jobs must make: three CRM write-backs, a dead-lettered
+/// webhook, an archive deletion, an e-mail reply, a fax and a transcription. A request matches if it contains every
+/// word of a pattern.
 const LEVEL_2: [&str; 8] = [
     "/calls call_000000002J000",
     "/calls call_000000002Y000",

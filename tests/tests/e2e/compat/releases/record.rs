@@ -20,7 +20,8 @@ use super::fixture::{Fixture, USER_PASSWORD, response, send};
 use super::interface::Interface;
 use super::tables;
 
-/// A month ends between the two days, so that a statement is issued. Nodes distrust a clock before 2026.
+/// The two recorded days. A month ends between them, so that a billing statement is issued. They are in 2026, because
+/// nodes treat an earlier clock as wrong.
 const FRIDAY: &str = "2026-07-31T16:00:00+08:00";
 const SATURDAY: &str = "2026-08-01T10:00:00+08:00";
 /// Some background jobs run once a minute.
@@ -205,14 +206,15 @@ fn interface(fixture: &Fixture, api: &Api) -> Interface {
     interface
 }
 
-/// The node stores a backup's absolute path, so this one is the same on every machine.
+/// Takes a backup. The node stores the backup's absolute path, so it is written through `/proc/self/cwd`, which is the
+/// same on every machine.
 fn back_up(fixture: &Fixture, arguments: &str) {
     let command = format!("backup --config n1/node.toml --to /proc/self/cwd/{arguments}");
     fixture.run("strowgerd", &command);
 }
 
 fn write_archive(fixture: &Fixture) {
-    // The reserve is 64 MB of padding, and logs name the machine.
+    // Exclude the disk reserve file, which is 64 MB of padding, and the logs, which contain the machine's name.
     let excluded = "--exclude=reserve --exclude=LOG* --exclude=log --exclude=archive";
     let members = "n1 site backup busy-backup backup.key reader.token stopped-at";
     fixture.run("tar", &format!("-cf stored.tar --owner=0 --group=0 --sort=name {excluded} {members}"));

@@ -1,5 +1,5 @@
-//! A campaign during the upgrade. The carrier counts the calls. It is progressive, because a predictive dialer
-//! abandons some calls by design.
+//! An outbound campaign that runs during the upgrade. Its calls are counted at the mock carrier. It uses progressive
+//! dialling, because a predictive dialer abandons some calls by design.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use strowger_tests::netns_cluster::{NetnsCluster, floating, nth_phone_ip};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 
-/// Undialled leads at the start of a stage: enough to outlast it.
+/// The number of undialled leads at the start of each upgrade stage, which is enough to keep the dialer busy throughout
+/// it.
 const BACKLOG: usize = 20;
 /// A campaign agent needs an extension to dial from.
 const EXTENSIONS: [&str; 3] = ["1011", "1012", "1013"];

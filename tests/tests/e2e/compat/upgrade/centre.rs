@@ -31,7 +31,7 @@ struct Waiter {
 pub struct Centre {
     servers: Vec<SocketAddr>,
     waiters: Vec<Waiter>,
-    /// The rows of [`STEADY`].
+    /// The initial API rows of the [`STEADY`] agents.
     steady: Vec<Value>,
     _steady_phone: Phone,
     feature_code_phone: Phone,
@@ -39,7 +39,7 @@ pub struct Centre {
     round: usize,
 }
 
-/// These phones' address. The load generator uses lower ones.
+/// The IP address of this module's phones. The load generator uses lower ones.
 fn address() -> IpAddr {
     nth_phone_ip(15)
 }

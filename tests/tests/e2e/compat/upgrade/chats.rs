@@ -14,11 +14,12 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::chaos::load::agents_device;
 
-/// One visitor per node, which also equals an agent's chat capacity.
+/// One visitor per node. This is also the number of chats that one agent can handle.
 const VISITORS: usize = 3;
 const AGENT: &str = "c001";
 const PAUSE: Duration = Duration::from_millis(200);
-/// Unless it is `interruptible`, a chat shows its agent as talking, which the checks would mistake for a stuck call.
+/// The chat account. It is `interruptible`, because otherwise a chat shows its agent as talking, which the checks would
+/// mistake for a stuck call.
 const ACCOUNT: &str = r#"
 [[chat]]
 name = "support"
@@ -33,7 +34,7 @@ pub fn add_to(site: Site) -> Site {
 }
 
 pub struct Chats {
-    /// In a round, every visitor sends a question and gets a reply.
+    /// The number of completed rounds. In each round, every visitor sends a question and gets a reply.
     rounds: Arc<AtomicUsize>,
     stop: Arc<AtomicBool>,
     thread: JoinHandle<Vec<Visitor>>,

@@ -1,4 +1,5 @@
-//! Presence, typing indicators and images over the public protocols, with the two sides on different nodes.
+//! Web chat presence, typing indicators and image uploads, tested through the public protocols with the visitor and the
+//! agent on different nodes.
 
 use std::time::Instant;
 
@@ -7,7 +8,8 @@ use strowger_tests::poll::DEADLINE;
 use super::*;
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\0\0\0\0";
-/// Longer than the grace period of a failover.
+/// How long presence is watched after a node kill: longer than the grace period in which clients may reconnect after a
+/// failover.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(36);
 
 #[test]
@@ -28,7 +30,8 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
     eventually(DEADLINE, "the agent has the chat", || (agent()["chats"] == 1).then_some(()));
 
-    // Both clients reconnect later than their default timeouts allow.
+    // The visitor and the agent both reconnect after their default timeouts have expired, but within the failover grace
+    // period.
     cluster.kill(leader);
     let (killed_at, mut stream) = (Instant::now(), None);
     eventually(DEADLINE, "the grace period ends", || {

@@ -1,4 +1,4 @@
-//! Waiting chats in live thresholds and on the wallboard.
+//! Chats that wait in a queue trigger its threshold alarms and appear on the wallboard.
 
 use strowger_tests::browser::{self as chromium, Browser};
 use strowger_tests::poll::DEADLINE;

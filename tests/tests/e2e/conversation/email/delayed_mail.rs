@@ -1,4 +1,4 @@
-//! Mail that the IMAP server withholds for a while.
+//! Mail that the IMAP server temporarily fails to return is imported once it becomes available.
 
 use strowger_tests::poll::DEADLINE;
 
@@ -28,7 +28,7 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
     eventually(DEADLINE, "SW1020 is raised", || has_alarm().filter(|is_raised| *is_raised));
     assert_eq!(messages(&cluster).len(), 1);
 
-    // The restarted actor has only the cursor.
+    // Crash the connector actor, so that it has to resume from its stored cursor alone.
     post(&cluster, "/v1/actors/connector/email:support/crash", &json!({}));
     provider.run("rm empty-3 hidden-4");
     provider.deliver(mail("anna", "", "last"));

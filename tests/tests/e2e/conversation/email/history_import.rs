@@ -1,4 +1,5 @@
-//! Connecting a mailbox that has old mail, with rules and a failover during the import.
+//! Connecting a mailbox that already contains old mail. The history import runs with mail rules enabled, and is
+//! interrupted by a failover.
 
 use strowger_tests::poll::DEADLINE;
 
@@ -45,7 +46,7 @@ fn old_mail_becomes_history_across_a_failover() {
     cluster.kill(node_number(&actor["node"]).expect("the actor has a node"));
     provider.deliver(mail("pills", "X-Spam-Flag: YES\n", "cheap"));
     provider.deliver(mail("vip", "", "urgent"));
-    // The history import dates "recent" by its `Date` header, since it has no `Received`.
+    // The message "recent" has no `Received` header, so the history import takes its age from its `Date` header.
     let done = wait_for_import(&cluster, |progress| progress["state"] == "done");
     assert_eq!(json!([done["imported"], done["expired"], done["failed"]]), json!([OLD_MAILS, 2, 0]));
 

@@ -1,4 +1,4 @@
-//! A mail provider: Dovecot, an SMTP server and an OAuth 2 server.
+//! A local mail provider for tests, made up of Dovecot, an SMTP server and an OAuth 2 server.
 
 use std::fs;
 use std::net::TcpStream;
@@ -16,7 +16,8 @@ use tempfile::TempDir;
 
 use crate::operations::http_proxy::{Server, run_ok, self_signed, shell};
 
-/// Dovecot refuses to access mail as root. The subfolder is 客服.
+/// A shell script that sets up Dovecot's config and a Maildir with the subfolder 客服. It selects a non-root user,
+/// because Dovecot refuses to access mail as root.
 const PREPARE: &str = r#"
     user=$(id -un); [ "$user" != root ] || user=nobody
     sed "s|@DIR@|$PWD|g; s|@USER@|$user|; s|@GROUP@|$(id -gn "$user")|" "$TEMPLATE" >dovecot.conf
@@ -33,7 +34,7 @@ pub struct Provider {
 }
 
 impl Provider {
-    /// Starts a three-node cluster, and the servers in its network.
+    /// Starts a three-node cluster, and the mail servers in the cluster's network namespace.
     pub fn start() -> (Cluster, Self) {
         Self::start_on(Cluster::start)
     }

@@ -1,4 +1,4 @@
-//! Cc, forwards and corrected addresses, as the SMTP server sees them.
+//! Checks the envelope recipients that the SMTP server receives for Cc, forwards and corrected addresses.
 
 use super::*;
 

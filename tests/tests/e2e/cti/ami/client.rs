@@ -1,4 +1,4 @@
-//! An AMI client: a plain socket, or a third-party library behind a script.
+//! An AMI client for tests. It uses either a plain socket or a third-party AMI library, driven by a script.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -13,14 +13,14 @@ use strowger_tests::poll::{DEADLINE, eventually};
 /// Headers by lower-case name.
 pub type Message = BTreeMap<String, String>;
 
-/// The interpreters and scripts of panoramisk and asterisk-manager.
+/// The interpreter and driver script for each third-party library: panoramisk and asterisk-manager.
 pub const LIBRARIES: [(&str, &str); 2] = [("python3", "client.py"), ("node", "client.mjs")];
 
 pub struct Client {
     output: Box<dyn Write>,
     input: Receiver<Message>,
     child: Option<Child>,
-    /// Messages that no wait has matched yet.
+    /// Received messages that `wait_for` has not consumed yet.
     unmatched: Vec<Message>,
     /// Everything received.
     pub log: Vec<Message>,
@@ -105,7 +105,7 @@ impl Client {
         assert!(response["response"] == "Error" && response["message"].contains(text), "{action}: {response:?}");
     }
 
-    /// The items of a list action.
+    /// Sends a list action, and returns its items.
     pub fn list(&mut self, action: &str) -> Vec<Message> {
         let response = self.ok(&format!("{action}{}", if self.child.is_some() { "" } else { " ActionID=list" }));
         let items = std::iter::repeat_with(|| {
@@ -114,7 +114,7 @@ impl Client {
         items.take_while(|item| !item.contains_key("eventlist")).collect()
     }
 
-    /// Waits for `Event header=prefix …`.
+    /// Waits for an event that matches `pattern`: the event name, followed by `header=prefix` pairs.
     pub fn event(&mut self, pattern: &str) -> Message {
         self.wait_for(pattern, |message| {
             pattern.split(' ').all(|word| match word.split_once('=') {

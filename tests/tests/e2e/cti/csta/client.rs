@@ -45,7 +45,7 @@ impl Client {
         Self { stream, events: VecDeque::new(), invoke_id: 0 }
     }
 
-    /// A session with one monitor.
+    /// Starts a session that monitors `device`.
     pub fn monitoring(host: IpAddr, token: &str, device: &str) -> Self {
         let mut client = Self::connect(host, None);
         client.ok("StartApplicationSession", &login(token));
@@ -58,7 +58,7 @@ impl Client {
         self.write(&format!("<{service} xmlns='{NAMESPACE}'>{body}</{service}>"));
     }
 
-    /// Returns the invoke ID.
+    /// Sends a document in one frame, and returns its invoke ID.
     fn write(&mut self, document: &str) -> String {
         self.invoke_id += 1;
         let invoke_id = format!("{:04}", self.invoke_id);
@@ -95,7 +95,8 @@ impl Client {
         assert!(response.contains(&format!(">{error}</")), "{response}");
     }
 
-    /// Asserts the next events, each as its name, subject device and local connection state. Returns them as XML.
+    /// Asserts that the next events match `expected`, a comma-separated list in which each entry gives an event's name,
+    /// subject device and local connection state. Returns the events' XML.
     #[track_caller]
     pub fn expect_events(&mut self, expected: &str) -> String {
         let mut documents = String::new();

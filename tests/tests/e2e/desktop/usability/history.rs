@@ -1,4 +1,5 @@
-//! Colleagues' conversations on the timeline and in History, and a script in a chat.
+//! Viewing past conversations on the customer timeline and in the History tab, and following an agent script during a
+//! chat.
 
 use serde_json::{Value, json};
 use strowger_tests::browser::{self, Browser};
@@ -11,7 +12,7 @@ use crate::desktop::shift::open_desktop;
 
 const REFUND_TEXT: &str = "We will refund 80 euros";
 
-/// Returns the id of a closed e-mail conversation that no agent has handled.
+/// Sends an outbound e-mail, and returns the id of its conversation, which is closed without any agent handling it.
 fn send_email(cluster: &Cluster, customer: &Value, account: &str, subject: &str) -> String {
     let mail = json!({"account": account, "customer": customer, "to": "anna@example.com", "subject": subject, "text": REFUND_TEXT});
     post(cluster, "/v1/interactions", &mail);

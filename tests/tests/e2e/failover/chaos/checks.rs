@@ -10,7 +10,7 @@ use super::TIMEOUT;
 use super::clients::Clients;
 use super::load::{ConnectedCall, Load, Totals};
 
-/// The results so far.
+/// The accumulated results of the invariant checks.
 #[derive(Default)]
 pub struct Checks {
     pub failures: Vec<String>,
@@ -114,7 +114,7 @@ impl Checks {
         }
     }
 
-    /// Queue stats add up and never decrease.
+    /// Checks that each queue's outcome counters sum to `offered`, and that counters never decrease.
     fn check_stats(&mut self, cluster: &NetnsCluster) {
         let Some(rows) = cluster.any_api().list("/v1/figures") else {
             return self.failures.push("no queue stats".to_owned());

@@ -1,8 +1,9 @@
 //! HTTP API clients that read and write registers on random nodes and record the history, for linearizability checking.
 //!
-//! A register is the pause reason of an agent who serves no queue; every write uses a unique value. A node serves reads
-//! from its applied state, which may be stale. So a reader first writes a marker to its private register, and counts
-//! only reads that also show the marker: those are at least as recent as that write.
+//! Each register is stored as the pause reason of an agent who serves no queue, and every write uses a unique value. A
+//! node serves reads from its applied state, which may be stale. A reader therefore first writes a marker to its own
+//! private register, and accepts a read only if it contains that marker, which proves that the read is at least as
+//! recent as the write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -64,7 +65,7 @@ pub struct Clients {
     last_values: Mutex<[String; SHARED_REGISTERS.len()]>,
     /// Writes from earlier rounds whose outcome is unknown and that no read has observed. They may still take effect.
     pending_writes: Mutex<[Vec<Operation>; SHARED_REGISTERS.len()]>,
-    /// Likewise for the previous round's sign-in and sign-out commands.
+    /// The previous round's sign-in and sign-out commands whose outcome is unknown. They may still take effect.
     pending_sign_ins: Mutex<BTreeMap<String, Vec<Operation>>>,
     /// Whether each agent was signed in at the end of the last round.
     sign_in_states: Mutex<BTreeMap<String, String>>,

@@ -38,8 +38,8 @@ pub enum FaultClass {
 }
 
 impl FaultClass {
-    /// Link cuts, pauses and power losses, of which peers get no notification. A class listed twice is drawn twice as
-    /// often.
+    /// Faults that give the other nodes no notification: link cuts, pauses and power losses. A class listed twice is
+    /// drawn twice as often.
     const UNANNOUNCED: [Self; 10] = [
         Self::PowerLoss,
         Self::PowerLoss,
@@ -112,7 +112,7 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// Generates fault `number`, counted from 1. Two of three are unannounced.
+    /// Generates fault `number`, counted from 1. Two out of three are drawn from the unannounced classes.
     pub fn generate(number: usize, nodes: u8, rng: &mut SeededRng) -> Self {
         let class =
             if number.is_multiple_of(3) { *rng.pick(&FaultClass::OTHERS) } else { *rng.pick(&FaultClass::UNANNOUNCED) };
@@ -132,7 +132,8 @@ impl Fault {
         let peer = draw();
         let ms = match class {
             FaultClass::Freeze => rng.between(200, 6_000),
-            // The rest of `TOLERATED_OUTAGE` is margin for waking up and for the commands that restore the link.
+            // Stay below `TOLERATED_OUTAGE`, leaving a margin for the test to wake up and run the commands that restore
+            // the link.
             FaultClass::ShortPause => rng.between(120, 195),
             FaultClass::ShortPartition => rng.between(120, 180),
             FaultClass::Kill | FaultClass::PowerLoss | FaultClass::Membership => rng.between(200, 4_000),
@@ -269,7 +270,7 @@ fn drain(cluster: &NetnsCluster, node: u8, load: &mut Load) {
     let command = |args: &[&str]| {
         eventually(TIMEOUT, "the drain or undrain command is accepted", || {
             let (code, _, err) = cluster.command(&[&["node"], args].concat());
-            // Calls in setup or teardown at this moment are waited for below.
+            // Calls that are being set up or torn down may remain on the node; the loop below waits for them.
             (code == 0 || err.contains("SW0913")).then_some(())
         });
     };

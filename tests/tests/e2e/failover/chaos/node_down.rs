@@ -11,7 +11,7 @@ use super::faults::Expected;
 /// A leader logs this before it proposes `NodeDown`.
 const NODE_DOWN_MESSAGE: &str = "declaring a node down";
 
-/// The node-down declarations so far.
+/// Tracks the node-down declarations seen in the logs so far.
 #[derive(Default)]
 pub struct NodeDownChecker {
     /// Log lines already checked.

@@ -152,7 +152,7 @@ fn check_offered_count(cluster: &NetnsCluster, checks: &mut Checks) {
     }
 }
 
-/// The short run, for checking every change.
+/// A short run, quick enough to check every code change.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn site_changes_disrupt_no_call() {

@@ -7,8 +7,9 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use super::Fixture;
 
 impl Fixture {
-    /// The held party's music may restart before the holder's re-INVITE has completed. So the holder waits for the new
-    /// owner's media address, and retries after a 491, as phones do (RFC 3261 §14.1).
+    /// Resumes a held call. The held party's music may restart before the failover re-INVITE to the holding phone has
+    /// completed, so that phone first waits for the new owner's media address. It retries after a 491, as real phones
+    /// do (RFC 3261 §14.1).
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.mode, FailoverMode::Reinvite) {
             let reinvited = holder

@@ -1,4 +1,4 @@
-//! Conference, monitoring and recording states.
+//! Failover matrix cases for conferences, supervisor monitoring and recording.
 
 use std::net::SocketAddr;
 

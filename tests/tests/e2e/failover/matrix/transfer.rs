@@ -1,4 +1,4 @@
-//! Attended transfer and call park states.
+//! Failover matrix cases for attended transfers and parked calls.
 
 use std::time::Instant;
 

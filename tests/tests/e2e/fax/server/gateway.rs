@@ -23,7 +23,7 @@ pub enum Media {
 pub struct Gateway {
     /// Answers T.38 offers with 488.
     pub rejects_t38: bool,
-    /// The re-INVITEs to send, by seconds into the call.
+    /// The re-INVITEs to send, each with its time in seconds from the start of the call.
     pub reinvites: Vec<(u32, Media)>,
     /// The final responses to our INVITEs.
     pub responses: Vec<Message>,
@@ -182,7 +182,8 @@ impl Gateway {
         self.sip.send_to(&message.bytes(), self.server).expect("sent");
     }
 
-    /// One frame of media in both directions. Every seventh UDPTL datagram from us is lost.
+    /// Relays one frame of media in each direction. Every seventh outgoing UDPTL datagram is dropped to simulate packet
+    /// loss.
     fn relay(&self, link: &UnixDatagram) {
         let Some((media, remote)) = self.remote else {
             return;

@@ -10,9 +10,10 @@ use strowger_tests::resource_usage;
 
 const NODES: [u64; 3] = [1, 2, 3];
 const MIB: f64 = 1_048_576.0;
-/// Everything is released within this time; legs linger for 64 · T1.
+/// All resources must be released within this time after the calls end. Legs linger for 64 · T1.
 const SETTLING_TIME: Duration = Duration::from_secs(90);
-/// In a shorter run the transaction tables are still filling during the first phases, so memory growth is not checked.
+/// The shortest run in which memory growth is checked. In a shorter run, the transaction tables are still filling
+/// during the first phases.
 const GROWTH_CHECK_MIN: Duration = Duration::from_secs(180);
 /// Memory at the end may exceed the mid-run value by this factor plus this amount. More counts as a leak.
 const GROWTH_FACTOR: f64 = 1.1;

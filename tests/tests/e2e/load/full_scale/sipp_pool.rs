@@ -1,4 +1,4 @@
-//! Phones that call or register, with one SIPp for each node.
+//! A pool of SIPp instances, one per node, that simulate phones placing calls or registering.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

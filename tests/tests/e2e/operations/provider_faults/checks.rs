@@ -1,4 +1,4 @@
-//! The expected result of each cell.
+//! Checks for the expected result of each combination of work kind and provider fault.
 
 use super::kinds::{CASE_ONCE, ITEMS, Protocol};
 use super::mocks;
@@ -17,10 +17,12 @@ macro_rules! ensure {
     };
 }
 
-/// The work stays queued without using up attempts, and one alarm quotes the provider's error.
+/// Checks that during an outage the work stays queued without using up retry attempts, and that exactly one alarm
+/// quotes the provider's error.
 pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
-    // HTTP 500 makes each such action unknown, so none may be left to pause.
+    // For a non-idempotent case action, HTTP 500 leaves the outcome unknown, so there may be no pending action left to
+    // pause.
     if cell.kind.name == CASE_ONCE && outage == Outage::InternalError {
         ensure!(items.values().any(|item| item.state == Unknown), "nothing is unknown: {items:?}");
         return Ok(());
@@ -37,7 +39,8 @@ pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     Ok(())
 }
 
-/// Every item has its final state, which agrees with the provider's record, and the alarm has cleared.
+/// Checks that every item has reached a final state that agrees with the provider's log, and that the alarm has
+/// cleared.
 pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
     for (name, item) in &items {
@@ -47,7 +50,8 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     let has_extra_fax = cell.kind.name == "fax" && items.len() > usize::from(ITEMS);
     ensure!(items.len() == usize::from(ITEMS) || has_extra_fax, "expected {ITEMS} items: {:?}", items.keys());
     let alarms = snapshot.alarms(cell.kind);
-    // A single session's failure opens no breaker, so only a later session clears its alarm.
+    // One failed bot session does not open the circuit breaker, so its alarm stays raised until a later session
+    // succeeds.
     let may_linger =
         cell.kind.protocol == Protocol::Bot && matches!(cell.fault, Fault::Stall | Fault::LostReply | Fault::BadItem);
     ensure!(alarms.is_empty() || may_linger, "the alarm has not cleared: {alarms:?}");
@@ -71,7 +75,7 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     use Protocol::{Bot, Sip, Smpp, Smtp, Twilio};
     let is_at_most_once = cell.kind.name == CASE_ONCE;
     match (cell.fault, cell.kind.protocol) {
-        // Items other than the victim may be in flight too.
+        // A node kill may also interrupt items other than the one that the provider stalled.
         (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
         (Fault::NodeKill | Fault::Outage(Outage::InternalError), _) if is_at_most_once => &[Done, Unknown],
         // HTTP 500 leaves it unknown whether the SMS was queued.
@@ -89,7 +93,8 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     }
 }
 
-/// The workload fills the voicemail boxes in ascending order. A retried dead letter arrives late by design.
+/// Checks that the ordered webhook received its events in order, which is ascending because the workload fills the
+/// voicemail boxes in that order. `BadItem` is exempt, since a retried dead letter arrives late by design.
 fn check_total_order(cell: &Provider) -> Check {
     let attempts = cell.attempts();
     let delivered = attempts.iter().filter(|attempt| cell.delivers(attempt.reply));

@@ -1,19 +1,20 @@
-//! The columns of the matrix, and their site configuration.
+//! The kinds of jobs and campaigns that form the columns of the fault matrix, and their site configuration.
 
 use std::net::SocketAddr;
 
 use self::Protocol::{Bot, Messenger, S3, Sip, Smpp, Smtp, SpeechToText, Twilio, Webhook};
 use self::Source::{Campaign, Dialer, Job, Outbox};
 
-/// Items per kind: one for the fault, plus the three needed to attribute failures to the provider.
+/// The number of items of each kind: one that the fault hits, plus the three needed to attribute failures to the
+/// provider rather than to an item.
 pub const ITEMS: u8 = 4;
 /// The prefix of every recipient number or address, followed by the item index.
 pub const MARKER: &str = "49306234";
-/// The host of the node file's mail server.
+/// The last octet of the address of the mail server that is configured in the node file.
 pub const RELAY: u8 = 104;
 /// The source of case actions.
 pub const CASE: Source = Job("case");
-/// A case action whose receiver does not deduplicate.
+/// The name of the case action kind whose webhook does not deduplicate, so that it must be sent at most once.
 pub const CASE_ONCE: &str = "case_once";
 
 pub static KINDS: [Kind; 21] = [
@@ -41,11 +42,11 @@ pub static KINDS: [Kind; 21] = [
 ];
 
 pub struct Kind {
-    /// Also the name of its site sections.
+    /// The kind's name, which also names its sections in the site config.
     pub name: &'static str,
     pub source: Source,
     pub protocol: Protocol,
-    /// The code of its breaker's alarm.
+    /// The code of the alarm that is raised when the provider's circuit breaker opens.
     pub alarm: &'static str,
     /// The last octet of its provider's address.
     pub host: u8,
@@ -106,7 +107,8 @@ impl Kind {
         }
     }
 
-    /// Its `target` in the job list and in alarms, if several kinds share its alarm code.
+    /// The `target` that identifies this kind in the job list and in alarms. It is needed only if several kinds share
+    /// an alarm code.
     pub fn target(&self) -> Option<String> {
         let prefix = match (self.source, self.protocol) {
             (Job("webhook"), _) | (_, Sip) => "",
@@ -172,7 +174,7 @@ impl Kind {
 
     fn campaign_sections(&self) -> String {
         let name = self.name;
-        // With a single attempt, a provider fault that uses it up closes the task.
+        // Allow only one attempt, so that the task is visibly closed if a provider fault consumes it.
         let voice = format!(
             "trunk = '{name}'; caller_id = '+49305554000'; attempts = 1; pause_s = 60; calls_per_customer = 20"
         );
@@ -200,7 +202,7 @@ impl Kind {
         sections
     }
 
-    /// `settings` are separated by semicolons.
+    /// Renders a TOML section named after this kind. `settings` are separated by semicolons.
     fn section(&self, section: &str, settings: &str) -> String {
         format!("[[{section}]]\nname = '{}'\n{}\n", self.name, settings.replace("; ", "\n"))
     }

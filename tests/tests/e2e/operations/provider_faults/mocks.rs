@@ -1,4 +1,4 @@
-//! The providers' servers. Each translates a [`Reply`](super::provider::Reply) into its protocol.
+//! The mock provider servers. Each translates a [`Reply`](super::provider::Reply) into its own protocol.
 
 mod bot;
 mod http;
@@ -13,7 +13,7 @@ use strowger_tests::mock_server::serve;
 use super::kinds::Protocol;
 use super::provider::{Outage, Provider};
 
-/// Kinds on the same host share a server.
+/// Starts the mock servers. Kinds with the same host share a server.
 pub(super) fn start(cells: &[Arc<Provider>]) {
     for group in cells.chunk_by(|previous, next| previous.kind.host == next.kind.host) {
         let group = group.to_vec();

@@ -10,7 +10,8 @@ use super::kinds::{Kind, Protocol};
 pub const RETRY_AFTER: Duration = Duration::from_secs(3);
 const SLOW_RESPONSE: Duration = Duration::from_secs(2);
 
-/// Single-item faults hit the first item that the provider receives: the victim.
+/// A fault that a mock provider injects. Faults that affect a single item hit the first one that the provider receives,
+/// called the victim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     Outage(Outage),
@@ -92,14 +93,15 @@ impl Provider {
         }
     }
 
-    /// Processes an item, and returns when its reply is due.
+    /// Processes an item, blocking until its reply is due.
     pub fn handle(&self, item: &str, id: Option<&str>) -> Reply {
         let reply = self.accept(item, id);
         self.stall(item);
         reply
     }
 
-    /// The first half of [`Self::handle`]. Calls use it directly, because they stall only after the answer.
+    /// Records an attempt and decides its reply, like [`Self::handle`] but without stalling. The voice mocks call it
+    /// directly, because they stall only after answering.
     pub fn accept(&self, item: &str, id: Option<&str>) -> Reply {
         let mut attempts = self.attempts();
         let reply = self.decide(&attempts, item);
@@ -137,7 +139,7 @@ impl Provider {
         self.attempts().first().map(|attempt| attempt.item.clone())
     }
 
-    /// How often an item reached its recipient.
+    /// The number of times that an item reached its recipient.
     pub fn deliveries(&self, item: &str) -> usize {
         let attempts = self.attempts();
         let delivered = attempts.iter().filter(|attempt| attempt.item == item && self.delivers(attempt.reply));

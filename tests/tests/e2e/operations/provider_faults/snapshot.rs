@@ -66,8 +66,8 @@ impl Snapshot {
         texts.filter(|what| what.contains(&target)).collect()
     }
 
-    /// The items known to either the cluster or the provider, keyed by the provider's name for them. An unlisted job
-    /// counts as done.
+    /// The items known to either the cluster or the provider, keyed by the name that the provider uses. An item that is
+    /// absent from the job list counts as done.
     pub fn items(&self, cell: &Provider) -> BTreeMap<String, Item> {
         let kind = cell.kind;
         let mut items: BTreeMap<_, _> =

@@ -22,7 +22,7 @@ use crate::fax::server::pages;
 
 const SITE: &str = "provider-faults.toml";
 const DAY_S: u64 = 86_400;
-/// The greeting, the beep and the shortest voicemail, with a margin.
+/// Long enough for the greeting, the beep and the shortest accepted voicemail, plus a margin.
 const TALK_TIME: Duration = Duration::from_secs(6);
 
 type Environment = Vec<(String, String)>;
@@ -39,13 +39,13 @@ impl Workload {
         let (mut environment, mut clock) = (Vec::new(), None);
         let cluster = Cluster::sized_with_env(nodes, SITE, |directory| {
             mocks::start(cells);
-            // At noon, no report period ends during the test.
+            // Start at noon, so that no report period ends on its own during the test.
             let noon = UtcTime { secs: (UtcTime::now().secs / DAY_S + 1) * DAY_S + DAY_S / 2 };
             environment = configure(directory, cells);
             environment.extend(clock.insert(FakeClock::starting_at(directory, noon)).environment());
             environment.clone()
         });
-        // Silent, so that a recording has only its caller's utterance.
+        // The agents are silent, so that each recording contains only the caller's audio.
         let agents = Phone::at(([127, 0, 0, 60], 6060).into(), "agents", "", 0);
         auto_answer(&agents);
         let mut workload = Self { cluster, environment, preview_requests: 0, _agents: agents };
@@ -63,7 +63,8 @@ impl Workload {
         self.cluster.restart_with(node, &environment);
     }
 
-    /// Acts as the agent of the preview campaign, whose request is refused while the trunk's breaker is open.
+    /// Requests the next task as the preview campaign's agent. The request is refused while the trunk's circuit breaker
+    /// is open, so it has to be repeated.
     pub fn request_previews(&mut self, snapshot: &Snapshot) {
         if snapshot.tasks.iter().any(|task| task["campaign"] == "preview" && task["state"] != "done") {
             self.preview_requests += 1;
@@ -88,8 +89,8 @@ impl Workload {
         assert_eq!(code, 0, "{error}");
     }
 
-    /// A voicemail also feeds the webhooks; a queue call feeds the CRM, transcription and the archive. Callers
-    /// redial, because an overloaded node sheds calls.
+    /// Generates inbound faxes, voicemails and queue calls. Voicemails also trigger the webhooks, and queue calls
+    /// trigger CRM write-back, transcription and archiving. Callers redial, because an overloaded node sheds calls.
     fn receive_faxes_and_calls(&self) {
         let (server, tiff) = (self.cluster.service(0), &pages::tiff(&pages::bitmaps(1, 20)));
         std::thread::scope(|scope| {

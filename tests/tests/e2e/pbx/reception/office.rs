@@ -1,4 +1,4 @@
-//! The office, its carrier and four baresip phones. Each phone sends its own tone.
+//! The test fixture: a cluster, Asterisk as its carrier, and four baresip phones. Each phone sends its own tone.
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
@@ -15,7 +15,8 @@ use strowger_tests::tone;
 const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
 const RINGBACK_HZ: u32 = 425;
 
-/// Asterisk transcodes, so it discards RTP whose sequence numbers jump backwards on failover.
+/// Asterisk's config. It makes Asterisk transcode, so Asterisk discards RTP whose sequence numbers jump backwards on
+/// failover.
 const PJSIP: &str = "
 [udp]
 type = transport
@@ -131,7 +132,7 @@ pub struct TestPhone {
 }
 
 impl TestPhone {
-    /// An extension of `pbx`, or else a subscriber of the carrier.
+    /// Starts a phone. It registers as an extension if `pbx` is given, and is otherwise a subscriber of the carrier.
     fn new(index: u8, user: &str, pbx: Option<&Cluster>) -> Self {
         let hz = PHONE_HZ[usize::from(index)];
         let mut phone = Baresip::start(&Account {
@@ -203,7 +204,7 @@ impl TestPhone {
         assert!(self.wait_for_audio(3, |audio| tone::detect(audio, tone::RATE, &[hz]).is_some()), "no {hz} Hz");
     }
 
-    /// Prompts are the only audio that is not a tone.
+    /// Waits for a spoken prompt, which is recognised as audio that matches none of the known tones.
     #[track_caller]
     pub fn expect_speech(&self) {
         let tones = [&PHONE_HZ[..], &[GREETING_HZ, MUSIC_HZ, RINGBACK_HZ]].concat();

@@ -9,14 +9,14 @@ use super::{assert_near, run_offline, run_with_csv};
 
 const FORECAST: &str = "forecast --history in.csv";
 
-/// An hourly file from Monday, 5 January 2026.
+/// Builds a CSV of hourly call volumes, starting on Monday, 5 January 2026.
 fn history(days: usize, mut calls: impl FnMut(DateTime) -> Option<f64>) -> String {
     let hours = date(2026, 1, 5).at(0, 0, 0, 0).series(1.hour()).take(24 * days);
     let rows: String = hours.filter_map(|start| Some(format!("{start},{:.0}\n", calls(start)?))).collect();
     format!("start,calls\n{rows}")
 }
 
-/// Weekdays from 8 to 18, with a busy Monday and a short Friday.
+/// Hourly call volume on weekdays from 8 to 18, with a busy Monday and a short Friday.
 fn office_volume(start: DateTime) -> Option<f64> {
     match (start.weekday().to_monday_one_offset(), start.hour()) {
         (1, 8..18) => Some(150.0),
@@ -39,7 +39,7 @@ fn gaps_closures_and_surges_do_not_distort_the_forecast() {
         _ => office_volume(start),
     });
     let forecast = run_offline(&format!("{FORECAST} --timezone Europe/Berlin"), &file);
-    // The rest of Friday, and a week in which DST skips an hour.
+    // The forecast covers the rest of Friday, plus a week that is one hour short because of DST.
     assert_eq!(forecast.as_array().map(Vec::len), Some(12 + 7 * 24 - 1));
     for (start, calls) in
         [("03-28T10", 0.0), ("03-30T10", 150.0), ("03-31T10", 100.0), ("04-01T10", 100.0), ("04-03T15", 0.0)]

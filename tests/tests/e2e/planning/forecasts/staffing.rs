@@ -1,4 +1,4 @@
-//! The Erlang models against values that pyworkforce 0.5.4 confirms.
+//! Checks the Erlang models against reference values confirmed with pyworkforce 0.5.4.
 
 use strowger_tests::binaries::strowger;
 

@@ -1,4 +1,5 @@
-//! The manual's example page embeds the desktop across sites, in Chromium with third-party cookies blocked.
+//! The manual's example page embeds the agent desktop in a cross-site iframe. The tests run it in Chromium with
+//! third-party cookies blocked.
 
 use std::path::Path;
 
@@ -14,7 +15,7 @@ use super::{PASSWORD, WebClient, cli, invitation_secret, sso};
 const FRAME: &str = "/agent/embed?";
 const ADD_USER: &str = "user add ann --role agent --agent a1";
 
-/// The host page, its frame and the login popup.
+/// Opens the example page. Returns handles to the host page, the embedded desktop frame and the login popup.
 fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
     let example = binaries::repository().join("docs/integrators/embedded-desktop.html");
     let example = std::fs::read_to_string(example).expect("the example");
@@ -29,7 +30,8 @@ fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
     [host, frame, popup]
 }
 
-/// Clicks by script: mouse events belong to the top-level page, and a popup may close before it confirms them.
+/// Clicks an element from JavaScript, because synthetic mouse events go only to the top-level page, and a popup may
+/// close before it acknowledges them.
 fn click(page: &mut Browser, selector: &str) {
     let script =
         format!("{{ const found = {}; setTimeout(() => found?.click()); !!found }}", browser::element(selector));
@@ -106,7 +108,7 @@ fn check_busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     host.wait_for_text(DEADLINE, "outbound, 1004, not answered");
 }
 
-/// A call so short that the frame never fetches a desk state in which it is connected.
+/// Checks that the host page is notified of a call so short that the frame never observes it in the connected state.
 fn check_short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     host.eval("document.getElementById('log').replaceChildren()");
     frame.eval(
@@ -124,7 +126,8 @@ fn check_short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     host.wait_for_text(DEADLINE, "outbound, 1004, answered");
 }
 
-/// Each window posts itself a message that only the other may send. A later message shows that it was delivered.
+/// The host page and the frame each post themselves a message that is valid only when it comes from the other window,
+/// and must ignore it. A second message confirms that the first has been delivered.
 fn assert_other_windows_are_ignored(host: &mut Browser, frame: &mut Browser) {
     let post = |message: &str| {
         format!(

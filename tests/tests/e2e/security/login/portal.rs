@@ -44,7 +44,7 @@ fn portal_features_work_until_user_is_disabled() {
     await_setting(&cluster, "/forwards/busy", "1007");
     submit(page, "#follow_me_numbers", "1007");
     await_setting(&cluster, "/follow_me/numbers/0", "1007");
-    // The greeting, and a few seconds of the caller's tone.
+    // Wait for the voicemail greeting to play and a few seconds of the caller's tone to be recorded.
     std::thread::sleep(std::time::Duration::from_secs(14));
     message.hang_up();
     page.wait_for_text_in(DEADLINE, "#voicemail", "1006");

@@ -32,7 +32,7 @@ pub(super) fn authenticate(base: &str, subject: &str, login: Value) -> (WebClien
     (client, url)
 }
 
-/// A cluster that trusts the provider, and the path of the provider's module.
+/// Starts a cluster that is configured for the OIDC provider. Also returns the path of the provider's npm module.
 pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
     let module = stdout(Command::new(binaries::repository().join("packaging/setup.sh")).arg("oidc"));
     let cluster = Cluster::sized_with_env(nodes, site, |dir| {

@@ -15,7 +15,7 @@ use strowger_tests::softphone::{Softphone, SoftphoneConfig, Softphones};
 use super::{ASTERISK, KAMAILIO, Phones, with_trunks};
 use crate::desktop::shift::open_desktop;
 
-/// The extensions. Trunks reach each through a DID that starts with 5 instead of 1.
+/// Site config for the extensions. Trunks reach each extension through a DID that replaces its leading 1 with 5.
 const SITE: &str = r#"
 [[extension]]
 range = "1001-1004"
@@ -42,7 +42,8 @@ const MICROPHONE: &str = "navigator.mediaDevices.getUserMedia = async () => {
     tone.start();
     return out.stream;
 }";
-/// On loopback the page would signal unencrypted. This makes it connect as it would from a remote host.
+/// On loopback, the page would use unencrypted signalling. This script makes it connect securely, as it would from a
+/// remote host.
 const SECURE_SOCKET: &str = "window.WebSocket = class extends WebSocket {
     constructor(url, protocols) {
         super(String(url).replace(/^ws:(.*):5080/, 'wss:$1:5443'), protocols);
@@ -137,7 +138,8 @@ impl Party {
         }
     }
 
-    /// Waits for fresh audio with this tone. The browser exposes only the received level.
+    /// Waits for fresh audio with this tone. For the browser, which exposes only the received audio level, any audio is
+    /// accepted.
     fn expect_tone(&mut self, hz: u32, what: &str) {
         let wait_for_increase = |count_windows: &dyn Fn() -> usize| {
             let mut min = usize::MAX;
@@ -245,7 +247,7 @@ fn assert_two_way_audio(parties: &mut [Party], calls: &[[usize; 2]]) {
     }
 }
 
-/// Checks that three calls are encrypted, and returns their nodes.
+/// Checks that there are three calls, all encrypted, and returns the nodes that own them.
 fn owners(cluster: &Cluster) -> Vec<u64> {
     let calls = eventually(DEADLINE, "there are three calls", || {
         let calls = cluster.any_api().list("/v1/calls");

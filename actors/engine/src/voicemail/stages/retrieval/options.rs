@@ -1,4 +1,4 @@
-//! The mailbox options menu: greetings and the PIN. The digits match Asterisk's where it has the option.
+//! The mailbox options menu: greetings and the PIN. Options that Asterisk also has use the same digits.
 
 use strowger_model::call::stage::{RetrievalStep, Stage, VoicemailRetrieval};
 use strowger_model::ids::CallId;
@@ -78,7 +78,8 @@ impl Engine {
                 self.event("mailbox.pin_changed", &retrieval.mailbox, fields);
                 self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::PinChanged]);
             }
-            // The caller may still be typing, and the menu would commit those digits.
+            // Prompt again rather than return to the menu: the caller may still be entering the PIN, and the menu would
+            // commit those digits to the log.
             (MenuAnswer::Code { .. }, _) => {
                 let prompts = vec![VoicemailPrompt::PinUnchanged, VoicemailPrompt::NewPin];
                 self.prompt_for_new_pin(id, retrieval, prompts);

@@ -56,7 +56,7 @@ impl User {
             *rule = match fold(text).as_str() {
                 "force" | "yes" | "always" => Some("always"),
                 "never" => Some("never"),
-                // Unlike `never`, `no` yields to a queue or route that records.
+                // Unlike `never`, `no` still lets a queue or route record the call.
                 "" | "dontcare" | "no" => None,
                 _ => {
                     return Err(invalid_cell(row, field, text, "use force, yes, dontcare, no or never"));

@@ -1,6 +1,7 @@
-//! Keeps delegated campaigns within the administrator's limits.
+//! Keeps campaigns that supervisors manage within the administrator's limits.
 //!
-//! Invariant: no sequence of a supervisor's changes loosens what a new campaign inherits from its peers.
+//! A new campaign inherits these limits from its peers, normally the same client's other campaigns. Invariant: no
+//! sequence of supervisor edits can loosen the inherited limits.
 
 use serde_json::Value;
 use strowger_api::{EditOp, SiteEdit};
@@ -14,12 +15,13 @@ use crate::edit::{Draft, Files, Values, document, schema};
 /// Keys that a campaign inherits besides [`LIMITS`].
 const INHERITED: [&str; 3] = ["trunk", "record", "message_cost"];
 
-/// The administrator-only keys that [`check`] covers.
+/// The administrator-only keys that [`check`] verifies.
 pub(super) fn keys() -> impl Iterator<Item = &'static str> {
     LIMITS.iter().map(|limit| limit.key).chain(INHERITED)
 }
 
-/// Applies a supervisor's edit: limits go to `supervisor_limits`, and a new campaign gets those of its peers.
+/// Applies a supervisor's edit. Limit values are redirected to `supervisor_limits`, and a new campaign inherits the
+/// limits of its peers.
 pub(super) fn apply(
     scope: &Scope<'_>,
     draft: &mut Draft,
@@ -41,7 +43,8 @@ pub(super) fn apply(
     }
     let index = draft.isolate(section, &edit.name)?;
     let table = draft.table(section, index)?;
-    // The default depends on the dialling mode, which must not turn it off.
+    // The default of `local_hours` depends on the dialling mode. Set it explicitly, so that a supervisor cannot turn it
+    // off by choosing a mode.
     let old = scope.site.campaign(&edit.name.as_str().into());
     if !table.contains_key("local_hours")
         && old.is_none_or(|old| old.dialer.local_hours && edit.values.contains_key("pace"))
@@ -57,7 +60,7 @@ pub(super) fn apply(
     Ok(())
 }
 
-/// An administrator's edit of a limit replaces the supervisor's value too.
+/// When an administrator edits a limit, removes the supervisor's value for that limit.
 pub(super) fn clear_supervisor_limits(draft: &mut Draft, edit: &SiteEdit) -> Result<(), OperatorError> {
     if edit.section == "campaign" && edit.op == EditOp::Update {
         let section = schema::section("campaign")?;
@@ -72,7 +75,7 @@ pub(super) fn clear_supervisor_limits(draft: &mut Draft, edit: &SiteEdit) -> Res
     Ok(())
 }
 
-/// Shows a supervisor the limits in effect.
+/// Replaces each limit in `values` with its effective value, for display to a supervisor.
 pub(super) fn show_effective(values: &mut Values) {
     for limit in &LIMITS {
         if let Some(value) = supervisor_limit(values, limit).filter(|value| *value <= ceiling(values, limit)) {

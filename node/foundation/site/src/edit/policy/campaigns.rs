@@ -1,4 +1,5 @@
-//! Delegated campaigns: who owns one, and which queues, agents, numbers, flows and accounts it may use.
+//! Authorisation of supervisors' campaign edits: who owns a campaign, and which queues, agents, numbers, flows and
+//! accounts it may use.
 
 use serde_json::Value;
 use strowger_dialplan::directory::Directory;
@@ -53,7 +54,8 @@ impl Editor {
 }
 
 impl Scope<'_> {
-    /// A queue's supervisor does not own the campaign of another client that the queue only staffs.
+    /// Whether the editor owns a campaign. Supervising its queue is not enough if the campaign belongs to a different
+    /// client than the queue.
     pub(super) fn owns_campaign(&self, campaign: &Values) -> bool {
         let client = self.client_of(campaign);
         match &self.editor.client {
@@ -66,7 +68,8 @@ impl Scope<'_> {
         }
     }
 
-    /// The campaigns of the same client or, without a client, those in scope that have none.
+    /// The campaigns from which `campaign` inherits limits: those of the same client or, if it has no client, the
+    /// editor's campaigns that have none either.
     pub(super) fn peers<'s>(&self, site: &'s Snapshot, campaign: &Values) -> Vec<&'s Values> {
         let client = self.client_of(campaign);
         let is_peer =
@@ -74,7 +77,7 @@ impl Scope<'_> {
         campaigns(site).filter(is_peer).collect()
     }
 
-    /// Suggested values of a key; `None` if it refers to nothing.
+    /// Suggested values for a campaign key; `None` if the key does not refer to another object.
     pub(super) fn campaign_choices(&self, key: &str) -> Option<Vec<String>> {
         let site = &self.site;
         let (section, mut names): (&str, Vec<String>) = match key {
@@ -179,7 +182,8 @@ impl Scope<'_> {
         Ok(())
     }
 
-    /// A campaign may be removed or moved only if its successor would still inherit the administrator's settings.
+    /// Allows a campaign to be removed or moved only if a new campaign created in its place would still inherit the
+    /// administrator's settings.
     fn check_removal(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
         let [before, remaining] = [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
         let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
@@ -194,7 +198,8 @@ impl Scope<'_> {
         }
     }
 
-    /// The clients for which a campaign's queue may dial: its own, or else those of its campaigns.
+    /// The clients that a campaign on this queue may be billed to: the queue's client or, if it has none, the clients
+    /// of the queue's existing campaigns.
     fn billable_clients<'s>(&'s self, site: &'s Snapshot, campaign: &Values) -> Vec<Option<&'s str>> {
         let same_queue = campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
         let clients: Vec<_> = same_queue.map(|other| self.client_of(other)).collect();
@@ -221,7 +226,8 @@ impl Scope<'_> {
         })
     }
 
-    /// True for the opening hours of only other clients' numbers. Sharing them would stop those clients from editing them.
+    /// True if `hours` is used only by other clients' numbers. Using it in this campaign would stop those clients from
+    /// editing it.
     fn is_foreign_schedule(&self, client: Option<&str>, hours: &str) -> bool {
         let numbers = self.objects.get("number").into_iter().flatten();
         let mut owners = numbers
@@ -259,7 +265,7 @@ fn campaigns(site: &Snapshot) -> impl Iterator<Item = &Values> {
     site.get("campaign").into_iter().flatten().map(|(_, values)| values)
 }
 
-/// The names in a value; for `variants`, those of their flows.
+/// The object names that a key's value refers to. For `variants`, these are the variants' flows.
 fn references<'v>(key: &str, value: Option<&'v Value>) -> Vec<&'v str> {
     match value {
         Some(Value::Array(variants)) if key == "variants" => {

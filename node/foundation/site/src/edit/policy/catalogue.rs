@@ -14,7 +14,7 @@ use crate::edit::{Draft, Objects, not_found, object_names};
 /// Suggestions per key; other values can still be entered.
 const CHOICES_MAX: usize = 200;
 
-/// The sections that keys of the same name refer to.
+/// Sections that are referenced by a key of the same name; for example, the `trunk` key refers to a `[[trunk]]`.
 const REFERENCED: [&str; 12] = [
     "agent",
     "campaign",

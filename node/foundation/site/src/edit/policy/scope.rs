@@ -14,7 +14,7 @@ use super::{Editor, Snapshot, TARGET_KEYS, snapshot};
 use crate::describe;
 use crate::edit::{Draft, Values, string, strings};
 
-/// The longest extension that cannot shadow an external number.
+/// Extensions of up to this many digits are too short to shadow an external number.
 const SHORT_NUMBER_DIGITS: usize = 4;
 
 pub(super) struct Scope<'e> {
@@ -25,7 +25,7 @@ pub(super) struct Scope<'e> {
     agents_by_extension: BTreeMap<String, Vec<AgentId>>,
     /// The destinations that calls are routed to.
     routed: BTreeSet<String>,
-    /// A rollback may return an agent to their former extension.
+    /// Set when checking a rollback, which may return an agent to their former extension.
     pub(super) is_rollback: bool,
 }
 
@@ -58,8 +58,8 @@ impl<'e> Scope<'e> {
             })
     }
 
-    /// True for an unassigned agent whose login or voicemail would be exposed to the supervisor who assigns a queue. A
-    /// rollback only restores a former membership.
+    /// True for an agent who has no queue but has a login or voicemail, which a supervisor would gain access to by
+    /// adding the agent to a queue. Rollbacks are exempt, since they only restore an earlier membership.
     pub(super) fn is_protected(&self, name: &str) -> bool {
         let id = AgentId::from(name);
         !self.is_rollback
@@ -215,7 +215,8 @@ impl<'e> Scope<'e> {
         queues
     }
 
-    /// True if everything that uses a schedule is in scope. An unused one is hidden from clients.
+    /// True if everything that uses the schedule is in scope. An unused schedule is in scope unless the token is scoped
+    /// to a client.
     fn owns_hours(&self, hours: &str) -> bool {
         let mut is_used = false;
         for (section, objects) in &self.objects {

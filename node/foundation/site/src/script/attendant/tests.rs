@@ -1,4 +1,4 @@
-//! The auto attendant from the site file to the caller's destination, through the real digit collector.
+//! Auto attendant tests, from parsing the site file to the caller's destination, using the real digit collector.
 
 use std::collections::BTreeMap;
 

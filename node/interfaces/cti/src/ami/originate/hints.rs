@@ -1,4 +1,5 @@
-//! The optional parts of an Originate. An unusable hint is dropped and never fails the call.
+//! Optional Originate parameters: call data, auto-answer and caller ID. They are treated as hints, so an unusable value
+//! is dropped rather than failing the call.
 
 use strowger_model::call::data::{Variables, is_reserved, is_valid_name, is_valid_value};
 use strowger_model::limits::CALL_VARIABLES;

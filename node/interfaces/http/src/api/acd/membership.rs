@@ -49,7 +49,8 @@ pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Op
     Ok(Some(Action::Membership(agent.as_str().into(), change)))
 }
 
-/// Without a queue, applies to all queues in scope. Without a reason, unpauses.
+/// Builds a pause, or an unpause if `reason` is `None`. If `queue` is `None`, the change applies to all of the agent's
+/// queues that are in scope.
 fn pause_change(
     reader: &Reader,
     agent: &str,

@@ -84,7 +84,8 @@ pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Out
     Ok(Json(outage(&row)))
 }
 
-/// The queue filter. It is never empty for a scoped token, since that would mean every queue.
+/// Resolves the queues that an outage affects. An empty set means every queue, so the result is never empty for a
+/// scoped token.
 fn queue_filter(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<QueueName>, ApiError> {
     reader.permit_resources(names.iter().map(|name| ("queue", name.as_str())))?;
     let queues: BTreeSet<QueueName> = names.iter().map(|name| QueueName::from(name.as_str())).collect();

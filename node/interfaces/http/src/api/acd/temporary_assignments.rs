@@ -29,7 +29,8 @@ pub async fn start_temporary_assignment(
     set_temporary_assignment(&reader, &queue, &agent, Some(for_s * 1_000)).await
 }
 
-/// Only permanent membership counts, or the receiving queue's supervisor could renew an assignment indefinitely.
+/// Whether the principal may temporarily assign this agent to a queue. Only the agent's permanent queues grant that
+/// right; otherwise the receiving queue's supervisor could renew an assignment indefinitely.
 pub(super) fn may_assign(reader: &Reader, agent: &str) -> bool {
     let site = reader.site().unwrap_or_default();
     let spec = site.agents.get(&AgentId::from(agent));

@@ -1,4 +1,5 @@
-//! `POST /v1/calls` and the actions under `/v1/calls/{id}`. Each runs a command, with that command's checks.
+//! `POST /v1/calls` and the actions under `/v1/calls/{id}`. Each endpoint executes the equivalent API command, so the
+//! same authorisation and validation apply.
 
 use axum::Json;
 use axum::extract::Path;

@@ -1,8 +1,8 @@
-//! Call detail records, in either sort order and without a size limit.
+//! Call detail records (CDRs), listed oldest or newest first, with no limit on the result size.
 //!
-//! Records are stored in call end order. The list is streamed page by page as rows are read, so memory use is constant.
-//! A client that searches for rare matches or reads very many records should paginate instead: each page returns
-//! quickly, and the next may come from another node.
+//! Records are stored in the order in which calls ended. The list is streamed page by page as rows are read, so memory
+//! use is constant. A client that searches for rare matches or reads very many records should paginate instead: each
+//! page returns quickly, and the next may come from another node.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,8 @@ struct CdrSelection {
 
 pub async fn cdrs(reader: Reader, Query(query): Query<CdrQuery>) -> Result<Response, ApiError> {
     let CdrSelection { filter, order, limit, .. } = parse_selection(&reader, &query).await?;
-    // Newest-first queries are interactive and get names; the others are exports.
+    // Newest-first queries are interactive, so they include customer names. Oldest-first queries are exports and omit
+    // them.
     let with_names = query.last.is_some();
     let (sender, receiver) = mpsc::channel(2);
     let producer = task::spawn_blocking(move || {
@@ -108,7 +109,7 @@ fn not_found(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     ApiError::new(code::NOT_FOUND, what, next)
 }
 
-/// The billing statement's calls that the query selects, if it refers to a statement.
+/// If the query refers to a billing statement, returns the calls of that statement that it selects.
 async fn statement_filter(reader: &Reader, query: &CdrQuery) -> Result<Option<Arc<StatementCalls>>, ApiError> {
     let stat = query.statement.as_deref().map(|name| {
         StatementStat::from_name(name).ok_or_else(|| {
@@ -244,7 +245,7 @@ pub(crate) fn parse_time(text: Option<&str>, zone: &TimeZone) -> Result<Option<T
     text.map(parse).transpose()
 }
 
-/// The period of a query's `from` and exclusive `to`, which are unbounded by default.
+/// Parses `from` (inclusive) and `to` (exclusive) into a time range. An omitted bound is unlimited.
 pub(crate) fn parse_range(
     from: Option<&str>,
     to: Option<&str>,

@@ -16,8 +16,8 @@ use strowger_service::reader::Reader;
 use crate::api::pbx::number_normalisation;
 use crate::limits;
 
-/// Whether the principal may auto-answer a phone, which opens its microphone: the agent signed in at it, an
-/// administrator, or a token with that permission.
+/// Whether the principal may make a phone auto-answer, which opens its microphone. This is allowed for the agent signed
+/// in at that phone, administrators, and tokens with the auto-answer permission.
 fn may_auto_answer_at(reader: &Reader, extension: &str) -> bool {
     let agent = reader.own_agent().filter(|row| row.signed_in);
     let station = agent.and_then(|row| row.extension);
@@ -74,8 +74,8 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
     call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))
 }
 
-/// Adds the dial plan's reason, which the state machine's frozen error text lacks. The desktop translates these
-/// phrases.
+/// Appends the dial plan's reason for a refused call to the error. The state machine's own error text is frozen and
+/// omits it. The desktop translates these phrases.
 fn explain_refusal(mut error: ApiError, site: Option<&Site>, from: &Caller, to: &str) -> ApiError {
     let site = site.filter(|_| error.0.what.contains(" cannot call "));
     let (reason, next) = match site.map(|site| route(site, |_| true, from, to)) {

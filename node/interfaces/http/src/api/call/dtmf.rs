@@ -7,7 +7,7 @@ use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_service::error::ApiError;
 
 const DIGITS: RangeInclusive<usize> = 1..=64;
-/// Receivers may miss a digit below 40 ms (ITU-T Q.24).
+/// Receivers may miss a digit shorter than 40 ms (ITU-T Q.24).
 const DURATION_MS: RangeInclusive<u32> = 40..=2_000;
 const DEFAULT_DURATION_MS: u32 = 100;
 

@@ -1,4 +1,4 @@
-//! The call history page: the calls behind a report statistic or a search, with playback.
+//! The call history page: lists the calls that make up a report statistic or match a search, with recording playback.
 //!
 //! It renders `GET /v1/cdrs/page`, so filters and scope match the API. The masking middleware only handles JSON
 //! responses, so masking is applied here.

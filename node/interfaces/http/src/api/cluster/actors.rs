@@ -16,7 +16,7 @@ use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
-/// The actors of a node that takes longer to respond are shown as unknown.
+/// If a node does not respond within this time, its actors are shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {

@@ -1,4 +1,4 @@
-//! Host-level checks: rejects unsafe service addresses, and writes while disk space is low.
+//! Host-level checks. They reject unsafe service addresses, and reject writes while disk space is low.
 
 use std::net::IpAddr;
 
@@ -81,8 +81,8 @@ pub(crate) async fn check_service_addresses(
     }
 }
 
-/// Rejects sites, imports and customers while disk space is low. Agent, call and node commands and new admin tokens are
-/// still allowed: they are small, and operators need them.
+/// Rejects bulky writes, such as site files, imports and customers, while disk space is low. Agent, call and node
+/// commands and new admin tokens are still allowed: they are small, and operators need them.
 pub async fn require_disk_space(
     State(context): State<std::sync::Arc<NodeContext>>,
     path: MatchedPath,

@@ -33,7 +33,7 @@ pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     let state = context.state.read();
     let mut cluster = view::cluster::cluster(&state, name, &id, &stats, &reachability);
     if scope().is_client_scope() {
-        // Their call counts would reveal other clients' traffic.
+        // The call counts per service address would reveal other clients' traffic.
         cluster.service_addresses.clear();
     } else {
         let lost = state.messages.values().filter(|row| row.is_message());
@@ -88,7 +88,7 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
     nodes
 }
 
-/// Removes a node that is down from the Raft group, before the state deletes it.
+/// Removes a stopped node from the Raft group. The caller then deletes it from the replicated state.
 pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> Result<(), ApiError> {
     let up = context.state.read().nodes.get(&node).is_some_and(|row| row.up);
     if up {

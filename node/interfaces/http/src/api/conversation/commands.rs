@@ -34,7 +34,8 @@ pub async fn bulk(
         let what = format!("{count} items exceed the limit of {max}");
         return Err(ApiError::bad_request(what, "split the request"));
     }
-    // Ten items count as one change, so that a maximum-size request fits within an agent's rate limit burst.
+    // Every ten items count as one request against the rate limit, so that a maximum-size bulk request fits within an
+    // agent's burst allowance.
     for _ in 0..count.div_ceil(10) {
         reader.check_rate_limit()?;
     }
@@ -58,7 +59,7 @@ async fn execute(
     seen: Option<u32>,
 ) -> Result<api::Conversation, ApiError> {
     let row: ConversationRow = match command {
-        // The core checks that the agent holds one of the two conversations.
+        // The state machine checks that the agent is handling one of the two conversations.
         Command::Merge { .. } => reader.with_queue_history().find(id)?,
         _ => reader.find(id)?,
     };

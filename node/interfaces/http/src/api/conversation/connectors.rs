@@ -1,4 +1,5 @@
-//! The inbound routes of the connector API. A bridge authenticates with its account's secret, which grants nothing else.
+//! The inbound routes of the connector API. An external messaging bridge authenticates with its account's secret, which
+//! is valid only for these routes.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};

@@ -56,7 +56,7 @@ fn index_query(reader: &Reader, query: &ConversationQuery) -> search::Query {
     search::Query::all(attributes.into_iter().map(|(field, value)| search::Query::filter(field, value)).chain(customer))
 }
 
-/// Validates the filter, and returns the id that the page ends before.
+/// Validates the filter, and returns the pagination cursor: the page holds only conversations with a lower id.
 fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
     let channels = Medium::ALL.map(Medium::as_str);
     for (name, value, valid) in
@@ -109,7 +109,9 @@ fn party_query(reader: &Reader, row: &ConversationRow) -> search::Query {
     search::Query::any(customer.chain([address]))
 }
 
-/// Two customers may share an address, and a messenger's user ids are unique only within its account.
+/// Whether `row` is another conversation with the same party as `anchor`. Customer ids take precedence, since two
+/// customers may share an address. Addresses other than e-mail addresses and phone numbers match only within one
+/// account, since a messenger's user ids are unique only there.
 fn is_related(row: &ConversationRow, anchor: &ConversationRow) -> bool {
     let address = &anchor.party.address;
     let is_same_party = match (&row.customer, &anchor.customer) {

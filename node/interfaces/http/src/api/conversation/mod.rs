@@ -1,4 +1,4 @@
-//! Conversations for agents and supervisors: one conversation and its operations.
+//! The conversation API for agents and supervisors: its routes, and the operations on a single conversation.
 
 pub mod attachments;
 pub mod chat;

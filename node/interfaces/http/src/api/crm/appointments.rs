@@ -70,7 +70,8 @@ pub async fn book(
     Body(request): Body<api::NewAppointment>,
 ) -> Result<Json<api::Case>, ApiError> {
     let case = writable_case(&reader, &id)?;
-    // A resumed request may have taken the last free slot itself.
+    // A retry of a committed request returns the original result, since its own booking may have taken the last free
+    // slot.
     if let Some(reply) = committed_reply() {
         return reader.committed_case(reply, 0).await.map(Json);
     }

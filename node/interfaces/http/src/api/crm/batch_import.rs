@@ -27,7 +27,7 @@ use crate::limits;
 /// A valid row of an import file.
 pub(crate) enum Row {
     Customer(Profile),
-    /// A customer that has been merged into the given one. The row changes nothing.
+    /// A row for a customer who has since been merged into the customer with this id. The row changes nothing.
     Merged(Profile, CustomerId),
     Record(RecordContent),
     Contact(Box<HistoricalContact>),
@@ -207,7 +207,8 @@ impl PendingRows {
         Self { offset: position.offset, position, rows: rows.into_iter().peekable(), is_started: false }
     }
 
-    /// Skips the rows that an earlier attempt has committed. Returns how many of them are changed customers.
+    /// Skips the rows that an earlier attempt has committed. Returns how many of the skipped rows are `Customer` or
+    /// `Merged` rows.
     fn resume_after(&mut self, committed: Option<&Reply>) -> usize {
         let Some(Reply::Import(progress)) = committed else {
             return 0;

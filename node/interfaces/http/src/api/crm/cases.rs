@@ -292,7 +292,7 @@ impl CaseParser {
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let number = non_blank(request.number).map(|text| phone::parse(&site.numbering, &text));
         let owner = non_blank(request.owner).map(|text| parse_owner(site, &text));
-        // A team lead would not see an unowned case.
+        // Default to the token's first team as the owner, since a team lead cannot see an unowned case.
         let team = reader
             .scope
             .teams()
@@ -300,7 +300,7 @@ impl CaseParser {
             .filter(|_| site.case_kind(&kind).is_some_and(|spec| spec.owner.is_none()))
             .cloned()
             .map(CaseOwner::Team);
-        // Below feature level 3, no type has actions and the field must stay unset.
+        // Below feature level 3, no case type has actions and `skip_actions` must stay unset.
         let has_actions = site.case_kind(&kind).is_some_and(|spec| !spec.actions.is_empty());
         Ok(NewCase {
             external_id,
@@ -428,7 +428,7 @@ fn expected_note_count(before: Option<&Case>, request: &api::CaseRequest) -> usi
 
 pub async fn create(reader: Reader, Body(mut request): Body<api::CaseRequest>) -> Result<Json<api::Case>, ApiError> {
     if request.client.is_none() && request.call.is_none() {
-        // A case from a conversation belongs to its client, like one from a call.
+        // A case opened from a conversation inherits the conversation's client, just as a case opened from a call does.
         let mut inbox_customers = reader.inbox_customers();
         inbox_customers.retain(|(customer, _)| request.customer.as_deref() == Some(customer.as_str()));
         inbox_customers.dedup();

@@ -49,7 +49,7 @@ pub async fn test(
     Ok(Json(test))
 }
 
-/// The named CRM or, without a name, the only one or the default.
+/// Selects the CRM with this name. Without a name, selects the only configured CRM, or else the default one.
 fn select_crm<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s CrmSpec), ApiError> {
     let known = site.crms.keys().map(CrmName::as_str);
     if let Some(name) = name {

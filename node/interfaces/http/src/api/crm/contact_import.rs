@@ -1,8 +1,8 @@
 //! Import of historical contacts: customer interactions from another system.
 //!
 //! A contact is identified by its customer and its id in the file; a later row with the same pair replaces it entirely.
-//! The contact list, which includes call contacts, has the same columns, so its rows map back to the same contacts when
-//! re-imported.
+//! The contact listing, which also includes contacts created by calls, has the same columns as the import file, so
+//! re-importing an export matches the existing contacts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,12 +115,13 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Resul
             let existing = key.and_then(|key| rows.get(Table::Interaction, &key));
             let existing = existing.and_then(|row| decode_row::<Interaction>(&row));
             if existing.as_ref().is_some_and(|existing| existing.call.is_some()) {
-                // An import never modifies a call's contact.
+                // An import never modifies a contact that was created by a call.
                 return (line_number, Ok(Row::Unchanged(None)));
             }
             let row = parse_contact(rows, &site, now, line).and_then(|mut contact| {
                 contact.id = existing.map_or(contact.id, |existing| existing.id);
-                // Both rows would be compared with the same stored contact, and both would be stored.
+                // Reject duplicates within the batch: each would be compared only with the stored contact, so both
+                // would be stored.
                 if !seen.insert((contact.customer.clone(), contact.id)) {
                     return Err("duplicate id".to_owned());
                 }

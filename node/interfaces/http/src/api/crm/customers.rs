@@ -55,8 +55,8 @@ pub async fn show(
     details.await?.map(Json).ok_or(not_found)
 }
 
-/// Restores masked values in a profile from a principal who saw the old one masked: a value sent back in its masked
-/// form stays unchanged.
+/// Restores the masked values in a submitted profile. The principal saw the old profile masked, so a value that is sent
+/// back in its masked form keeps its original.
 fn unmask_profile(mask: &Mask, old: &Profile, mut input: CustomerInput) -> CustomerInput {
     input.name = mask.restore_masked(&input.name, &old.name);
     fields::restore_masked(mask, &old.fields, &mut input.fields);

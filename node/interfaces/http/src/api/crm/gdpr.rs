@@ -53,7 +53,8 @@ use crate::limits;
 const CUSTOMER_ADDRESS_HINT: &str =
     "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
 
-/// Resolves the data subject of a request. An erasure is scoped only from feature level 3.
+/// Resolves the data subject of a request. `is_scoped` separates the subject's rows from those of other people who
+/// share an address; erasures support this only from feature level 3.
 async fn find_subject(context: &NodeContext, query: PersonQuery, is_scoped: bool) -> Result<Subject, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (customer, number) = (non_blank(query.customer), non_blank(query.number));
@@ -140,7 +141,8 @@ fn unlinked_subject(site: &Site, address: &str, client: Option<&str>) -> Result<
     }
 }
 
-/// The address stays out of the audit log, where an erasure would not find it.
+/// Resolves a non-customer by e-mail address. The address is not written to the audit log, because an erasure would not
+/// find it there.
 async fn subject_by_email(context: &NodeContext, address: String) -> Result<DataSubject, ApiError> {
     let tenant = context.level_2_site("a request by e-mail address")?.tenant.clone();
     if !is_email(&address.to_lowercase()) {
@@ -357,7 +359,8 @@ async fn start_erasure(
     }
 }
 
-/// The newest erasures that all nodes have confirmed, with room for the parts of reapplied ones.
+/// The newest erasures that all nodes have confirmed. More than a page is returned, because a reapplied erasure may be
+/// stored as several rows.
 fn confirmed_erasures(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     let mut newest = VecDeque::new();
     for (_, row) in scan_all(rows, Table::Erased, keys::completed_erasures(tenant), None) {

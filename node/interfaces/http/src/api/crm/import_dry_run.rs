@@ -1,4 +1,5 @@
-//! Dry runs of imports. They have their own route, because an older node would ignore a flag and store the rows.
+//! Dry runs of imports. They have their own route, because an older node would ignore a dry-run flag on the import
+//! route and store the rows.
 
 use axum::Json;
 use strowger_api as api;

@@ -1,4 +1,4 @@
-//! Sales leads that agents capture during calls, and product search for them.
+//! Sales leads that agents capture during calls, and the product search used to fill them in.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -99,7 +99,8 @@ pub(crate) async fn save_lead(
     }
     let lead = LeadInput { call, agent: reader.agent(), fields: fields.clone() };
     reader.propose(Some(id), CrmChange::Lead(Box::new(lead))).await?;
-    // An older lead keeps its field values, and is only removed from the list.
+    // When all input fields are cleared, an older lead keeps its stored values and is only removed from the agent's
+    // list.
     let is_cleared = INPUT_FIELDS.iter().all(|name| fields.get(*name).is_some_and(String::is_empty));
     // Wait for the write, so that the next desktop poll on this node sees it.
     let is_stored = move |reader: &Reader| {

@@ -32,7 +32,7 @@ use crate::limits;
 const UNMASKED_CASE_FIELDS: &[&str] =
     &["id", "kind", "state", "open", "owner", "step", "due", "call_back", "reopened", "customer", "client"];
 
-/// Likewise for campaign tasks: all fields except the number.
+/// Campaign task fields that are never masked: all except the phone number.
 const UNMASKED_TASK_FIELDS: &[&str] = &["id", "campaign", "state", "open", "reached", "calls", "agent", "outcome"];
 
 /// Limits concurrent formula previews.
@@ -53,7 +53,7 @@ pub async fn list(
             is_running || row.round.covers(&due_round)
         });
         if !is_started && segments.customers > 0 {
-            // The counts are stale: they come from other rules or an earlier day.
+            // The counts are stale: they were computed with different rules or on an earlier day.
             segments.last_run =
                 Some(api::SegmentationRun { state: "waiting".to_owned(), ..api::SegmentationRun::default() });
         }
@@ -110,8 +110,8 @@ impl Criterion {
     }
 }
 
-/// The first masked field that the formula references, whose value could be inferred by repeated previews: any customer
-/// text field and, if names are hidden, any customer value.
+/// The first masked field that the formula references; repeated previews could reveal its value. Customer text fields
+/// count as masked and, if names are hidden, so do all other customer values.
 fn masked_field_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     if mask.shows_numbers() {
         return None;

@@ -21,12 +21,12 @@ routes! {
     demo_history => load as unchecked,
 }
 
-/// Maximum rows per commit, since call control waits behind it.
+/// Maximum rows per commit, since call control commands queue behind it.
 const ROWS_MAX: usize = 2_000;
 /// Maximum recordings per request, since each stores a copy of the audio.
 const RECORDINGS_MAX: usize = 8;
 
-/// The declared body, with the state machine's type for `day`.
+/// The request body. Unlike the API schema, it deserialises `day` directly as a `SyntheticDay`.
 #[derive(Debug, Deserialize)]
 pub struct DemoHistory {
     day: SyntheticDay,
@@ -50,8 +50,8 @@ pub async fn load(
             &format!("send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"),
         )
     })?;
-    // Wait for the initial target evaluation, so that one based on the empty history is not committed after the last
-    // day.
+    // Before the last day, wait for the initial evaluation of the KPI targets. It is based on an empty history, so it
+    // must not be committed after the history is complete.
     wait_applied(&context, |state| !is_last || state.targets.len() == site.targets.len()).await;
     context.commit(&Command::SyntheticDay(Box::new(day))).await?;
     for id in recordings {

@@ -21,7 +21,7 @@ use crate::api::commands::parse_call_id;
 use crate::api::crm::{customers, leads};
 use crate::limits;
 
-/// The customer field whose entry creates a customer for an unknown caller.
+/// The customer name field. Filling it in for an unknown caller creates a customer.
 const NAME: &str = "name";
 
 /// Executes a desktop command for key fields, leads, cases or the FAQ. Returns the call that it originated.

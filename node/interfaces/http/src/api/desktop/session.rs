@@ -145,7 +145,8 @@ fn unmask_case_request(
     let Some(before) = before.filter(|before| before.case == request.case) else {
         return Ok(request);
     };
-    // A value missing from the draft was displayed from the case itself, and is restored from there.
+    // If a value is missing from the draft, the agent saw the one in the stored case, so it is restored from the case
+    // instead.
     let restore = |text: &mut Option<String>, before: Option<&String>| {
         if let (Some(text), Some(before)) = (text, before) {
             *text = mask.restore_masked(text, before);

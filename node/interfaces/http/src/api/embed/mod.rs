@@ -13,7 +13,8 @@ use strowger_service::reader::{ApiState, Bypass};
 
 use super::pages;
 
-/// Plain text without a framing policy, so that the integrator can read it inside the frame.
+/// The error for a disallowed origin. It is sent as plain text without `frame-ancestors`, so that the integrator can
+/// read it inside the frame.
 const EMBED_DENIED: &str =
     "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
 

@@ -109,7 +109,8 @@ fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, ApiError
 
 /// The number to dial, and the recipient's address.
 async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, String), ApiError> {
-    // An unescaped plus sign in a query arrives as a space, and the rest would be another number.
+    // An unescaped plus sign in a query arrives as a space. Reject it, since the remaining digits would dial a
+    // different number.
     let Some(digits) =
         numbering::strip_separators(&to).filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
     else {

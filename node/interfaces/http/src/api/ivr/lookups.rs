@@ -37,8 +37,8 @@ pub async fn test(
     Ok(Json(result))
 }
 
-/// Resolves a simulated caller's data dips; must run on a blocking thread. Once a few seconds have passed, further
-/// lookups go unanswered, since the CLI will not wait much longer for the whole simulation.
+/// Resolves a simulated caller's data dips; must run on a blocking thread. After a few seconds, further lookups are
+/// skipped and return no input, since the CLI will not wait much longer for the whole simulation.
 pub(crate) fn dry_run_resolver(
     context: &NodeContext,
     tenant: &TenantId,

@@ -36,14 +36,14 @@ impl ConnectionAuth {
     /// The rank of connections that are never evicted, unless their token exceeds its quota.
     pub const PROTECTED: u8 = 2;
 
-    /// Records that the connection presented a valid token: `rank` is 1 for agents, which are numerous, and
-    /// [`ConnectionAuth::PROTECTED`] for principals that keep their slot.
+    /// Records that the connection presented a valid token. Connections with a lower `rank` are evicted first: it is 1
+    /// for agents, which are numerous, and [`ConnectionAuth::PROTECTED`] for principals that must not be evicted.
     pub fn mark_authenticated(&self, rank: u8) {
         let mut state = self.0.lock();
         state.rank = state.rank.max(rank);
     }
 
-    /// Records the token, if it is subject to the per-token share.
+    /// Records the token, if it is subject to the per-token connection quota.
     pub fn set_token(&self, token: Option<TokenId>) {
         self.0.lock().token = token;
     }
@@ -68,8 +68,8 @@ impl ConnectionAuth {
     }
 }
 
-/// Evicts a connection of the token that holds the most, if that is more than `quota`: its oldest idle connection, or
-/// else its oldest. With `source`, only that address's connections count.
+/// Finds the token with the most connections and, if it has more than `quota`, evicts its oldest idle connection, or
+/// else its oldest. If `source` is given, only that address's connections count.
 pub(super) fn evict_over_quota(
     by_source: &mut HashMap<IpAddr, Connections>,
     source: Option<IpAddr>,
@@ -91,8 +91,8 @@ pub(super) fn evict_over_quota(
     evict(by_source, *source, *id)
 }
 
-/// Evicts the oldest lowest-rank connection of the address that has the most of them, provided that is more than the
-/// new connection's address holds (`source_count`).
+/// Finds the address with the most lowest-rank connections and evicts the oldest of them. It does so only if their
+/// number exceeds `source_count`, the number of connections from the new client's address.
 pub(super) fn evict_lowest_rank(
     by_source: &mut HashMap<IpAddr, Connections>,
     source_count: usize,

@@ -16,8 +16,9 @@ use strowger_model::trunk::{TrunkReachability, TrunkState};
 
 use super::postprocess::{entries, reference};
 
-/// Each enum's name, values and uses. A use is `SCHEMA.FIELD` or `PATH.PARAMETER`; the field defaults to `state`, and
-/// `*` is a wildcard. Generated clients reject a value that is missing here.
+/// For each enum: its name, its values, and selectors for the places that use it. A selector is `SCHEMA.FIELD` or
+/// `PATH.PARAMETER`; the field defaults to `state`, and `*` is a wildcard. Generated clients reject a value that is
+/// missing here.
 #[rustfmt::skip]
 fn enums() -> Vec<(&'static str, String, &'static str)> {
     vec![
@@ -103,7 +104,7 @@ fn selects(selector: &str, owner: &str, field: &str) -> bool {
             .map_or(pattern == owner, |(start, end)| owner.starts_with(start) && owner.ends_with(end))
 }
 
-/// Visits each field and parameter that is named like an enum, with its schema's name or its path.
+/// Visits each field and parameter whose name suggests an enum, passing the name of its schema or its API path.
 fn visit_fields(document: &mut Value, visit: &mut dyn FnMut(&str, &str, &mut Value)) {
     let mut visit = |owner: &str, field: &str, schema: &mut Value| {
         if ["state", "direction", "disposition", "status"].iter().any(|end| field.ends_with(end)) {

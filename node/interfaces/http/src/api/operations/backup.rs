@@ -12,7 +12,7 @@ use strowger_service::reader::Unscoped;
 
 pub async fn download(Unscoped(context): Unscoped, Query(contents): Query<BackupQuery>) -> Result<Response, ApiError> {
     let body = backup_stream::stream(&context, contents.recordings).await?;
-    // Without quorum nothing can be audited, but that is when a backup is needed most.
+    // The audit entry cannot be written without quorum. Serve the backup anyway, since that is when it is needed most.
     match audit_request(&context).await {
         // The token was revoked, but this node had not applied the revocation yet.
         Err(ApiError(error)) if error.code == code::UNAUTHORIZED => return Err(ApiError(error)),

@@ -1,4 +1,4 @@
-//! The dead-letter list: the failed jobs of every kind but channel messages.
+//! The dead-letter list: all failed jobs except outbound channel messages.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ async fn select(context: &Arc<NodeContext>, selector: String) -> Result<Selectio
     (selection.count > 0).then_some(selection).ok_or(not_found)
 }
 
-/// `limit` applies to each receiver.
+/// Reads the matching dead letters, up to `limit` per receiver.
 async fn read_dead_letters<T: FromIterator<JobEntry> + Default + Send + 'static>(
     context: &Arc<NodeContext>,
     limit: usize,

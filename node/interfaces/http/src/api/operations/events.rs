@@ -53,7 +53,8 @@ const COALESCED_EVENTS: [&str; 7] =
     ["agent.state", "call.arrived", "call.queued", "call.offered", "call.ringing", "call.answered", "call.bridged"];
 /// A coalescing stream reads this often under sustained load.
 const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
-/// Unused reads accumulate for this long, so that the events of an isolated call are not delayed.
+/// The burst allowance: an idle stream saves up reads for this long, so that the events of an isolated call are not
+/// delayed.
 const COALESCE_BURST: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +94,7 @@ pub async fn connect(
     let upgrade = upgrade
         // Browsers offer this subprotocol alongside the token, and abort unless it is accepted.
         .protocols(["strowger"])
-        // Every poll of the socket zeroes this buffer.
+        // Keep the read buffer small, since every poll of the socket zeroes it.
         .read_buffer_size(256)
         .max_message_size(4_096)
         .max_write_buffer_size(256 << 10);
@@ -238,7 +239,8 @@ async fn stream(
             () = context.stop.cancelled() => return StreamEnd::Close(CLOSE_GOING_AWAY, "node shutting down"),
             () = tokio::time::sleep(validity) => {}
             _ = ping.tick() => {
-                // A sleeping laptop leaves its connection open. Some clients never answer pings.
+                // A sleeping laptop leaves its connection open, so presence requires a recent pong. Clients that have
+                // never answered a ping are exempt.
                 if last_pong.is_none_or(|at| at.elapsed() < limits::PONG_TIMEOUT) {
                     report_connected(context, filter.scope()).await;
                 }
@@ -285,7 +287,8 @@ async fn start_key(context: &NodeContext, start: Start) -> Result<Vec<u8>, Strea
     }
 }
 
-/// True if the index is beyond the end of the cluster's log, which a newly committed entry with a lower index proves.
+/// True if `index` is beyond the end of the cluster's log. This is checked by committing a new entry and seeing whether
+/// it gets a lower index.
 async fn is_beyond_log(context: &NodeContext, index: u64) -> bool {
     let command = encode_command(&Command::Tick);
     let (_, committed) = context.cluster.propose_indexed(command, CATCH_UP_TIMEOUT).await;

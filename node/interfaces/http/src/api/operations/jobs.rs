@@ -98,13 +98,14 @@ async fn select(
     if let Some(target) = target.filter(|_| queues.is_empty()) {
         return Err(ApiError::not_found(format!("job target {target}")));
     }
-    // A paused queue is probed even if none of its jobs has been tried.
+    // Include paused queues, so that a retry probes them even if none of their jobs has been attempted yet.
     let state = context.state.read();
     selection.paused = queues.into_iter().filter(|id| state.has_level(3) && view::queue(&state, id).paused).collect();
     Ok(selection)
 }
 
-/// A removed campaign keeps its row, and may still have jobs.
+/// Checks that the campaign is known. A removed campaign is accepted too, since it keeps its row and may still have
+/// jobs.
 fn check_campaign(context: &NodeContext, name: &str) -> Result<(), ApiError> {
     let site = context.site()?;
     let configured = site.records.campaigns.keys().map(CampaignName::as_str);
@@ -210,7 +211,7 @@ pub(super) struct Selection {
     /// A dead letter whose target or content is gone.
     pub unretryable: Option<String>,
     jobs: BTreeMap<QueueId, Vec<Job>>,
-    /// Dead letters of feature level 2, and whether each can be retried.
+    /// Dead letters in the legacy format of feature level 2, each with whether it can be retried.
     legacy: Vec<(u64, bool)>,
     paused: Vec<QueueId>,
 }

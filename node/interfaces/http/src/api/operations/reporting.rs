@@ -15,7 +15,7 @@ use strowger_service::reader::Unscoped;
 
 /// A node that takes longer to respond is shown as unknown.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(800);
-/// A rebuild waits for the running batch.
+/// Longer than the status timeout, since a rebuild first waits for the running batch to finish.
 const REBUILD_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub async fn status(Unscoped(context): Unscoped) -> Json<Vec<ReportingCopy>> {

@@ -16,7 +16,7 @@ pub async fn compliance_report(
     Query(grouping): Query<ComplianceQuery>,
 ) -> Result<Json<Vec<api::Compliance>>, ApiError> {
     let row = reader.get::<CampaignRow>(&(reader.tenant(), name.as_str().into()));
-    // The report outlives its campaign, but only for unscoped principals.
+    // A removed campaign's report remains available, but only to unscoped principals.
     if row.is_none() {
         visible_campaign(&*reader.site()?, &name)?;
     }

@@ -1,4 +1,5 @@
-//! Adds tasks and leads, singly or in batches. Within a request, DNC marks and finished statuses are committed first.
+//! Adds tasks and leads, singly or in batches. Within a request, leads that are marked do-not-call or finished are
+//! committed before those to be dialled.
 
 use axum::Json;
 use axum::extract::Path;
@@ -109,7 +110,8 @@ fn not_added_error(mut total: api::TasksImported) -> ApiError {
     ApiError::new(code::REFUSED, what, next)
 }
 
-/// Returns the totals and the last open lead. Without a `list`, do-not-call rows are rejected.
+/// Imports an upload, and returns the totals and the task id of the last open lead. Without a `list`, do-not-call rows
+/// are rejected.
 async fn import(
     reader: &Reader,
     name: &str,

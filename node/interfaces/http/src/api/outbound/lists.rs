@@ -114,7 +114,8 @@ pub(super) fn settings(reader: &Reader, edit: &api::LeadListEdit) -> Result<List
     Ok(ListSettings { is_paused: edit.paused, priority: edit.priority, expiry })
 }
 
-/// The lists of a removed campaign can still be exported and deleted.
+/// Finds a list by campaign and name. The lists of a removed campaign are found too, so that they can still be exported
+/// and deleted.
 fn find(reader: &Reader, (campaign, name): &(String, String)) -> Result<LeadList, ApiError> {
     if let Some(list) = reader.lead_list(&campaign.as_str().into(), name) {
         return Ok(list);

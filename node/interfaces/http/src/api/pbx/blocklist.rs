@@ -63,7 +63,7 @@ pub async fn add(
 
 pub async fn remove(Unscoped(context): Unscoped, Path(caller): Path<String>) -> Result<Json<Value>, ApiError> {
     let site = context.level_2_site("the blocklist")?;
-    // The site's numbering may have changed since the entry was added.
+    // Try the literal pattern first, since the site's numbering plan may have changed since the entry was added.
     let is_listed = context.state.read().blocklist.contains_key(&BlockRow::key_of(&site.tenant, &caller));
     let caller = if is_listed { caller } else { parse_caller_pattern(&site, &caller)? };
     let key = BlockRow::key_of(&site.tenant, &caller);

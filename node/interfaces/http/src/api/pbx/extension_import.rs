@@ -26,7 +26,7 @@ use strowger_supervisor::task;
 
 use crate::api::site::versions::{activate, mail_server_warning, plan, seal_secrets};
 
-/// Follow Me commands in flight, so that they share log entries.
+/// Maximum Follow Me commands in flight. They are sent concurrently so that they can share log entries.
 const COMMITS_IN_FLIGHT: usize = 64;
 
 pub async fn import(
@@ -92,7 +92,8 @@ pub async fn import(
     Ok(Json(result))
 }
 
-/// A failure is a warning, because the site is active and its generated passwords are returned only once.
+/// Commits the Follow Me changes. A failure is returned as a warning, not an error: the site is already active, and its
+/// generated passwords are returned only once.
 async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, FollowMeChange>) -> Option<String> {
     let mut commits = stream::iter(changes)
         .map(|(extension, change)| async move {

@@ -38,7 +38,8 @@ pub async fn extension_trace(
     let peers = phone_addresses(&context, Extension::from(number.as_str()));
     let trace =
         trace(&context, Some(phone_trace_key(&escape_user(&number))), peers.as_deref().unwrap_or_default()).await;
-    // A phone with a mistyped extension has a trace too.
+    // A phone that registers with a mistyped extension also leaves a trace, so an unknown extension is an error only if
+    // there is none.
     if peers.is_none() && trace.steps.is_empty() {
         return Err(ApiError::not_found(format!("extension {number}")));
     }

@@ -19,7 +19,7 @@ use strowger_service::view::call::summary::format_duration;
 
 use super::Detail;
 
-/// Audio may run this much longer than the call's timestamps say.
+/// Tolerance for comment positions, since the audio may be slightly longer than the call's timestamps indicate.
 const POSITION_SLACK_MS: u64 = 2_000;
 
 pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Detail {
@@ -63,7 +63,7 @@ pub async fn score_review(reader: Reader, Path(id): Path<String>, Body(new): Bod
     if let Err(what) = row.form.grade(&new.answers) {
         return Err(ApiError::bad_request(what, &format!("`strowger review show {}` lists the criteria", row.id)));
     }
-    // A revision starts from the previous feedback as shown, with its numbers masked.
+    // The reviewer edits the previous feedback with its numbers masked, so restore them from the stored text.
     let previous = row
         .current()
         .or_else(|| row.evaluations.iter().find(|evaluation| evaluation.by == reader.name))

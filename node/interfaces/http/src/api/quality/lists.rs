@@ -20,8 +20,8 @@ use strowger_service::view::acd::agent_name;
 use super::edits::find_contact;
 use crate::api::call::cdrs::parse_period;
 
-/// Resolves names and prefixes. For agents and clients the filter is taken literally, since they cannot list every name
-/// that they may filter by.
+/// Resolves the names and name prefixes in a filter. For agents and clients the filter is taken literally, since they
+/// cannot list every name that they may filter by.
 fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, ApiError> {
     if matches!(reader.scope, AccessScope::Everything | AccessScope::Queues(..)) {
         query.agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;

@@ -1,4 +1,4 @@
-//! Quality reviews: the routes, and one review with its audio and transcript.
+//! Quality reviews: the routes, and the handlers that read a single review, its audio and its transcript.
 
 pub mod edits;
 pub(super) mod lists;

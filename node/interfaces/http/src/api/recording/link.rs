@@ -1,4 +1,4 @@
-//! Playback links, whose path is the credential.
+//! Playback links. The secret in the URL path is the only credential.
 
 use axum::extract::Path;
 use axum::http::HeaderMap;

@@ -159,7 +159,7 @@ async fn open_audio(
     (id, audit_key): (RecordingId, String),
     request_headers: &HeaderMap,
 ) -> Result<(Wav, HeaderMap), ApiError> {
-    // A player that seeks cannot wait for the whole recording to be read.
+    // A Range request comes from a player that is seeking, and cannot wait for the whole recording to be read.
     let wav = reader.audio(id, !request_headers.contains_key(header::RANGE)).await?;
     let mut damage = HeaderMap::new();
     let damaged_ms = wav.layout.damaged_ms();

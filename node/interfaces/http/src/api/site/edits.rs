@@ -31,7 +31,8 @@ use crate::limits;
 
 const FILE: &str = "site.toml";
 
-/// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
+/// Serialises edits on this node: each holds the site's files in memory, and only one edit per base version can
+/// succeed.
 static EDIT_LOCK: Mutex<()> = Mutex::const_new(());
 
 pub async fn list_sections(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteSection>> {
@@ -151,7 +152,8 @@ async fn try_edit(context: &Arc<NodeContext>, row: &SiteRow, request: &api::Site
         synthesizer.incomplete_error().map_or(Ok(parsed), Err)
     })
     .await?;
-    // Fail early on a lost race, to keep it out of the log.
+    // If another change has been committed meanwhile, fail now rather than append a command to the log that will be
+    // rejected.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
     let skill_gaps = missing_skill_warnings(&row.site, &parsed.site);
     let submission = SiteSubmission {
@@ -244,7 +246,7 @@ async fn list(context: &NodeContext, section: String, name: Option<String>) -> J
     blocking(context, move || editor.list(&draft, row.version, &section, name.as_deref())).await.map(Json)
 }
 
-/// Opens a version with its extension tables.
+/// Loads a site version as an editable draft, including its extension table files.
 pub(super) async fn open_draft(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
     let (shared, text) = (Arc::clone(site), text.to_owned());
     let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
@@ -275,7 +277,8 @@ pub(super) fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
     })
 }
 
-/// Runs CPU-bound work off the runtime at low priority, and attributes a denial to the token.
+/// Runs CPU-bound work on a blocking thread at low priority. A permission error is reported as a denial for the current
+/// token.
 pub(super) async fn blocking<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,

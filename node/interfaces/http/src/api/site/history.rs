@@ -54,7 +54,7 @@ pub async fn list(Bypass(context): Bypass, Query(query): Query<SiteHistoryQuery>
     let with_diff = query.diff.unwrap_or(false);
     let max_versions = if with_diff { DIFFS_MAX } else { limits::PAGE_MAX };
     let mut editor = edits::editor(&context)?;
-    // Diffs hide secrets, so an auditor reads them in full.
+    // Diffs contain no secrets, so an auditor may read them as an administrator would.
     editor.is_admin |= Principal::current()?.role == Role::Auditor;
     let history = History { context: &context, active, editor, with_diff };
     let oldest = history.last_before(period.start).await? + 1;
@@ -113,7 +113,8 @@ impl History<'_> {
         edits::blocking(self.context, move || editor.settings(&draft)).await
     }
 
-    /// The token's scope in an earlier version, without the names that had another owner then.
+    /// An editor with the token's scope at an earlier version. Queues that had a different owner then are excluded;
+    /// `None` if the token's client did.
     fn editor_at(&self, row: &SiteRow) -> Option<Editor> {
         let is_same = |kind: NameKind, name: &str| {
             row.ownership_history.period_at(kind, name, u64::MAX)
@@ -147,7 +148,7 @@ impl History<'_> {
             (site_version, audit_entry(rows, &version.row))
         })
         .await?;
-        // Another author's name could be that of another client's user.
+        // Show a scoped principal only its own entries, since another author could be a user of another client.
         let principal_name = Principal::current()?.name;
         let entry = entry.filter(|entry| self.editor.queues.is_none() || entry.by == principal_name);
         (site_version.author, site_version.operation) = entry.map(|entry| (entry.by, entry.operation)).unzip();
@@ -155,7 +156,7 @@ impl History<'_> {
     }
 }
 
-/// Finds the entry that was committed with a version. The log is in time order, so it is bisected.
+/// Finds the audit entry that was committed with a version. The audit log is in time order, so a binary search is used.
 fn audit_entry(rows: &dyn RowsRead, version: &SiteRow) -> Option<AuditRow> {
     // Entries up to `low` are older than the version, and those above `high` are not.
     let (mut low, mut high) = (0, u64::MAX);

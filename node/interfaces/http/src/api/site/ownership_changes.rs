@@ -107,7 +107,8 @@ fn live_blocker(state: &State, tenant: &TenantId, handover: NameHandover<'_>) ->
     }
 }
 
-/// The first kind of data that billing, dialling or screen pops would attribute to a new client of this name.
+/// Names the first kind of leftover data that billing, dialling or screen pops would attribute to a new client with
+/// this name.
 fn client_data(
     rows: &dyn RowsRead,
     tenant: &TenantId,

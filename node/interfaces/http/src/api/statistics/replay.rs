@@ -1,4 +1,4 @@
-//! Floor replay: the state of agents and queues at a past instant.
+//! Floor replay: reconstructs the state of the contact centre's agents and queues at a past instant.
 
 use axum::Json;
 use axum::extract::Query;

@@ -1,4 +1,4 @@
-//! Targets and IVR canaries.
+//! KPI targets and IVR canary releases.
 
 use axum::Json;
 use axum::extract::{Path, Query};

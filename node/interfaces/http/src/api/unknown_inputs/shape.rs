@@ -12,11 +12,11 @@ use super::member_path;
 /// The fields of an object, or of each object in an array. The default allows anything.
 #[derive(Default)]
 pub struct Shape {
-    /// `None` if the schema lists none.
+    /// The declared fields; `None` if the schema declares none.
     fields: Option<BTreeMap<String, Shape>>,
-    /// Further fields, by the object's `type`.
+    /// The additional fields of each tagged variant, keyed by the value of `type`.
     variants: BTreeMap<String, Shape>,
-    /// The values of a map.
+    /// The shape of the values, if the object is a map.
     values: Option<Box<Shape>>,
 }
 
@@ -50,7 +50,7 @@ impl Shape {
         let tag = object.get("type").and_then(|tag| serde_json::from_str::<String>(tag.get()).ok());
         let variant = tag.and_then(|tag| self.variants.get(&tag));
         if variant.is_none() && !self.variants.is_empty() {
-            // The handler refuses the `type`.
+            // The `type` is missing or unknown, which the handler will reject.
             return;
         }
         for (name, value) in &object {
@@ -71,7 +71,8 @@ impl Shape {
         self.fields.is_none() && self.variants.is_empty() && self.values.as_deref().is_none_or(Self::allows_anything)
     }
 
-    /// `parents` are the references that lead here; a recursive schema is followed once.
+    /// Merges a schema into this shape. `parents` are the references followed so far, so that a recursive schema is
+    /// expanded only once.
     fn add(&mut self, schema: &Value, components: &Value, parents: &[&str]) {
         let reference = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
         if let Some(name) = reference.filter(|name| !parents.contains(name)) {

@@ -23,7 +23,8 @@ impl Planner<'_> {
         self
     }
 
-    /// The adherence of the selected agents who have a shift in the period, or who work now if it includes now.
+    /// The adherence of the selected agents who have a shift in the period. If the period includes the present, agents
+    /// who are signed in are listed too.
     ///
     /// # Errors
     /// The period is too long.
@@ -70,7 +71,7 @@ impl Planner<'_> {
     }
 }
 
-/// The live status, and since when scheduled work is being missed.
+/// The agent's current adherence status and, if the agent is missing scheduled work, when that began.
 fn status(agent: &AgentRow, entry: Option<&ShiftEntry>) -> (&'static str, Option<TimeMs>) {
     let takes_calls = !matches!(agent.reported_state, AgentState::SignedOut | AgentState::NoPhone | AgentState::Paused);
     let is_productive = agent.reported_state == AgentState::Paused && agent.productive;

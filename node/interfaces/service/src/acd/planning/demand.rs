@@ -21,10 +21,10 @@ use strowger_platform::operator_error::code;
 use super::{Period, Planner, to_api_error};
 use crate::error::ApiError;
 
-/// The staffing interval. The Erlang models assume a steady state, which shorter ones do not reach.
+/// The staffing interval in minutes. The Erlang models assume a steady state, which shorter intervals do not reach.
 const INTERVAL_MIN: u16 = 30;
 pub(super) const INTERVAL_MS: u64 = 2 * STATS_INTERVAL_MS;
-/// Days read for a quick forecast, and for handling time and patience.
+/// Days of history for a quick forecast. Handling time and patience are estimated from the last `RECENT_DAYS`.
 const QUICK_DAYS: i64 = 182;
 const RECENT_DAYS: i64 = 28;
 /// Minimum number of abandoned calls for estimating patience.

@@ -101,7 +101,7 @@ impl<'c> Planner<'c> {
         Ok((from, to))
     }
 
-    /// The site's wall clock.
+    /// Converts a timestamp to the site's local time.
     pub fn local(&self, at: TimeMs) -> DateTime {
         let instant = at.timestamp();
         self.zone.to_datetime(instant.unwrap_or(Timestamp::MAX))

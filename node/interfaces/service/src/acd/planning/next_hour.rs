@@ -1,5 +1,5 @@
-//! Each queue's staffing requirement for the next hour. The dashboard shows the last forecast rather than wait for a
-//! new one.
+//! Each queue's staffing requirement for the next hour. The dashboard shows the cached forecast instead of waiting for
+//! a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Translates a CDR filter into an index query that matches at least the same calls.
+//! Translates a CDR filter into a search index query. The query returns every call that the filter matches, and
+//! possibly others.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,8 @@ use crate::search::{customer_query, scope_attribute};
 use crate::security::access_scope::AccessScope;
 use crate::view::acd::agent_name;
 
-/// Maximum number of customers or cases listed in a query. Above it, matches are frequent enough for a scan.
+/// Maximum number of customers or cases listed in a query. With more, so many calls match that a plain scan finds them
+/// quickly.
 const OPERANDS_MAX: usize = 1_000;
 
 impl CdrSearchFilter {
@@ -82,7 +84,8 @@ impl NumberFilter {
         }
     }
 
-    /// The suffix that all matching numbers share. The area code or a route's prefix may supply the other digits.
+    /// The trailing digits that all matching numbers share. The leading digits may be absent from a stored number,
+    /// because the area code or a route's prefix supplies them.
     fn common_suffix(&self) -> String {
         let Some(site) = &self.site else {
             return last_digits(&self.text, DIGITS_MIN);
@@ -107,7 +110,7 @@ impl Facets {
         Query::all(terms.chain(segment).chain(product).chain([ivr]))
     }
 
-    /// The counterpart of [`Self::matches`].
+    /// The index query that selects candidates for [`Self::matches`].
     pub(crate) fn term_query(
         &self,
         rows: &dyn RowsRead,
@@ -155,7 +158,7 @@ impl Facets {
     }
 }
 
-/// A lead's id differs from its call's only in the prefix.
+/// Parses a call id, or derives it from a lead's id, which differs from its call's id only in the prefix.
 fn call_id_from_suffix(id: &str) -> Option<CallId> {
     format!("call_{}", id.split_once('_')?.1).parse().ok()
 }

@@ -87,12 +87,12 @@ impl NumberFilter {
     }
 
     /// True if `candidate` is the same number in any format, or is that number dialled with a prefix that a route
-    /// strips. A refused call has no leg with the bare number.
+    /// strips. The latter finds refused calls, which have no leg that carries the stripped number.
     pub fn matches(&self, candidate: &str) -> bool {
         self.is_same(candidate) || self.without_prefix(candidate).is_some_and(|number| self.is_same(&number))
     }
 
-    /// A national number starts with a trunk prefix, which the international format lacks.
+    /// The number without the national trunk prefix `0`, so that it also matches the international format.
     fn without_trunk_prefix(&self) -> &str {
         let is_national = self.text.len() > 4;
         self.text.strip_prefix('0').filter(|_| is_national).unwrap_or(&self.text)
@@ -199,7 +199,7 @@ impl CdrSearchFilter {
             && self.disposition.is_none_or(|disposition| disposition == row.disposition)
             && (!self.abandoned || row.is_abandoned())
             && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
-// A search would reveal a withheld number.
+// Calls with a withheld number never match a number search, which would reveal it.
 && (self.number.is_none() || self.scope.withheld_in_cdr(row).is_empty())
             && self.number.as_ref().is_none_or(|number| {
                 number.matches(&row.from) || number.matches(&row.to) || legs.any(|leg| number.matches(party(leg)))
@@ -291,7 +291,7 @@ impl CdrScan {
         let mut found = Vec::new();
         let mut read = 0;
         while found.len() < limit && read < limits::CDRS_PER_BATCH && !self.remaining.is_empty() {
-            // Pages grow while candidates turn out not to match.
+            // Increase the page size by the number of rows read so far, since too few of them have matched.
             let size = limit.saturating_add(read).min(limits::PAGE_MAX);
             let page = self.candidates(rows, index, &query, size).unwrap_or_else(|| self.page(rows));
             let mut remaining = page.remaining;
@@ -410,7 +410,7 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     Some((decode_key(key), ended_at))
 }
 
-/// Lower bound within `keys`: all CDRs before it ended before `time`.
+/// A lower bound within `keys`: every CDR before the returned key ended before `time`.
 pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let first = |run: Range<u64>| {
         let key = bisect(rows, time, run.clone());
@@ -420,14 +420,14 @@ pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -
     ordered_runs(rows, &keys).into_iter().find_map(first).unwrap_or(keys.end)
 }
 
-/// Upper bound within `keys`: all CDRs from it onwards ended at or after `time`.
+/// An upper bound within `keys`: every CDR from the returned key onwards ended at or after `time`.
 pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let last = |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
     ordered_runs(rows, &keys).into_iter().rev().find_map(last).unwrap_or(keys.start)
 }
 
-/// A range that contains every ID minted in a period. All IDs increase with the log, so CDR times bound the IDs of
-/// other rows too.
+/// A range that contains every ID allocated in a period. IDs of all kinds increase with the log index, so the times of
+/// CDRs can also bound the IDs of other rows.
 pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) -> Range<u64> {
     let mut ids = 0..end;
     if ordered_runs(rows, &ids).len() > 1 {
@@ -442,7 +442,7 @@ pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) 
     ids
 }
 
-/// Splits `keys` wherever the clock stepped backwards.
+/// Splits `keys` into ranges that are each sorted by time, cutting wherever the clock stepped backwards.
 fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
     let meta = rows.get(Table::Meta, META_KEY).and_then(|row| decode_row::<MetaRow>(&row));
     let reversals = meta.map(|meta| meta.clock.reversals).unwrap_or_default();

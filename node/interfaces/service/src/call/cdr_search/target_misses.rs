@@ -46,7 +46,8 @@ impl Misses {
 }
 
 impl CdrSearchFilter {
-    /// Narrows the filter to a goal's misses. Its times then refer to when a call was counted or scored.
+    /// Narrows the filter to the calls that missed a goal. The filter's time range then applies to when a call was
+    /// counted or scored.
     #[must_use]
     pub fn with_goal_misses(mut self, rows: &dyn RowsRead, site: Arc<Site>, goal: Goal, now: TimeMs) -> Self {
         let (from, to) = (self.from.unwrap_or_default(), self.to.unwrap_or(now.plus(1)));

@@ -131,7 +131,7 @@ fn time_range_search_skips_earlier_rows() {
     let reversed: Vec<u64> = expected.iter().rev().copied().collect();
     let order = Order::NewestFirst(u64::MAX);
     assert_eq!(search_all(&store, filter, order, 100).0, reversed);
-    // A day has 1,440 of these calls.
+    // The scan may extend one day past the range, which is 1,440 of these calls.
     assert!(store.read.get() < 8_000, "{} rows read", store.read.get());
 }
 
@@ -140,7 +140,7 @@ fn rare_record_is_found_in_bounded_batches() {
     let batch_size = u64::try_from(limits::CDRS_PER_BATCH).expect("small");
     let store = calls(3 * batch_size);
     let filter = || CdrSearchFilter { number: Some(NumberFilter::new(None, "caller5")), ..CdrSearchFilter::default() };
-    // The node knows the highest key that the log can have produced.
+    // Start just above the highest key, as a node does based on its log index.
     let order = Order::NewestFirst(3 * batch_size * 7 + 1);
     let mut search = CdrScan::begin(filter(), order, &store);
     assert!(search.next_batch(&store, 10).is_empty());

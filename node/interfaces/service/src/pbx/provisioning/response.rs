@@ -286,7 +286,7 @@ async fn resolve_file(context: &NodeContext, method: &Method, path: &str, source
     if !requested.is_device_config(vendor) {
         return Err(NOT_FOUND);
     }
-    // Poly phones reset what a file omits, so one without the password would log them out.
+    // Poly phones reset any setting that the file omits, so a file without the password would log them out.
     if vendor == PhoneVendor::Poly && matches!(requester.password, PasswordAction::None) {
         return Err(NOT_FOUND);
     }

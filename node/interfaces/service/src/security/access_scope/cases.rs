@@ -17,7 +17,7 @@ use crate::view::desktop::unknown_caller;
 /// A snapshot of which cases are visible, so that rows can be filtered without the state lock.
 #[derive(Clone, Debug, Default)]
 pub struct CaseScope {
-    /// Resolves previous entities with the same owner or queue name.
+    /// Used to exclude the cases of earlier agents, teams or queues that had the same name.
     scope: AccessScope,
     is_all: bool,
     /// Cases of this client.

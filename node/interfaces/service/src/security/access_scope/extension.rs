@@ -1,4 +1,4 @@
-//! The scope of a portal user: one extension, without the rows of its other owners.
+//! The scope of a portal user: one extension, excluding the calls and voicemail of its other owners.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ impl ExtensionScope {
         Self { number: number.clone(), since: since.unwrap_or(0), ownership_history }
     }
 
-    /// True if the extension was the user's when this id was minted.
+    /// True if the user held the extension when the row with this id was created.
     pub fn held_at(&self, id: u64) -> bool {
         let (kind, name) = (NameKind::Extension, self.number.as_str());
         id >= self.since
@@ -38,7 +38,8 @@ impl ExtensionScope {
                 .is_none_or(|period| !period.ownership.has_kind(NameKind::Agent))
     }
 
-    /// The user's active legs. The queue and campaign calls of an agent who hot-desks there have none.
+    /// The user's active legs in a call. Queue and campaign calls of an agent who hot-desks at this extension are
+    /// excluded.
     pub fn legs<'c>(&self, call: &'c CallRow) -> impl Iterator<Item = &'c LegRow> {
         let is_campaign_call = call.task.is_some() && call.from.extension.as_ref() == Some(&self.number);
         call.legs.iter().filter(move |leg| {

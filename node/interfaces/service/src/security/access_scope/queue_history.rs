@@ -6,8 +6,8 @@ use strowger_state::State;
 use super::AccessScope;
 
 impl AccessScope {
-    /// The queues that an agent serves now, including loans, without the history of their former clients or of previous
-    /// queues with the same names.
+    /// A scope over the queues that an agent serves now, including temporary assignments. It excludes rows from those
+    /// queues' former clients and from earlier queues with the same names.
     pub fn served_queues(&self, state: &State) -> Option<Self> {
         let Self::Agent(agent_id, _) = self else {
             return None;

@@ -41,7 +41,7 @@ impl AccessScope {
     }
 
     fn withheld(&self, caller: Option<&str>, legs: &[LegRow]) -> WithheldNumbers {
-        // A caller who joined from another call is a hidden leg.
+        // A withheld caller who joined from another call appears as a leg marked `hidden`.
         let joined = legs.iter().filter(|leg| leg.hidden).filter_map(|leg| match &leg.role {
             LegRole::Trunk(_, number) => Some(number.as_str()),
             LegRole::Extension(extension) => Some(extension.as_str()),

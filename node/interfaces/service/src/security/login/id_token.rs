@@ -6,7 +6,7 @@ use super::jws::verified_claims;
 
 /// Tolerated clock offset of the provider.
 const LEEWAY_S: f64 = 60.0;
-/// Core §2.
+/// The maximum length of the `sub` claim (OpenID Connect Core §2).
 const SUBJECT_BYTES_MAX: usize = 255;
 
 pub(super) struct ExpectedClaims<'a> {

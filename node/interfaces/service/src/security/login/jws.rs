@@ -1,4 +1,4 @@
-//! Verifies signed JWTs with `jsonwebtoken`, on ring.
+//! Verifies signed JWTs with the `jsonwebtoken` crate, using `ring` as its crypto provider.
 
 use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::ErrorKind;

@@ -125,7 +125,7 @@ async fn authenticate(
         };
         if result.as_ref().is_err_and(|error| error.0.code == code::LOGIN_FAILED) {
             throttle.lock().count_failure(attempt, Instant::now());
-            // An unknown name may be a password typed into the wrong field.
+            // Log only known user names, since an unknown one may be a password typed into the wrong field.
             tracing::warn!(%source, user = user.as_ref().map(UserRow::name), "login failed");
             if let Some(user) = user {
                 let failure = UserChange::LoginFailed(source.to_string());

@@ -14,7 +14,8 @@ const PAIR: (u32, Duration) = (10, Duration::from_secs(120));
 const ACCOUNT: (u32, Duration) = (30, Duration::from_secs(60));
 /// The limit per address, which a whole office may share.
 const SOURCE: (u32, Duration) = (100, Duration::from_secs(3));
-/// Buckets of each kind: more than the hash rate can fill within a refill interval.
+/// Maximum buckets of each kind. Password hashing is too slow for failed logins to fill this many within one refill
+/// interval.
 const BUCKETS_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -24,7 +25,7 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// The revision is part of the key, so a reset lifts the limit on every node.
+    /// The user's revision is part of the key, so resetting the user lifts the limit on every node.
     pub(super) fn new(name: &str, revision: u64, source: IpAddr) -> Self {
         Self { account: secret_hash(&format!("{revision} {name}")), source: source_of(source) }
     }

@@ -1,4 +1,5 @@
-//! The end of a `queue_log` export. No earlier line may appear afterwards, or the next export would miss it.
+//! Determines where a `queue_log` export ends. No line with an earlier timestamp may appear afterwards, or the next
+//! export would miss it.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -50,7 +51,8 @@ impl Snapshot {
     }
 }
 
-/// Only a commit distinguishes an idle cluster from a lagging node. False without quorum.
+/// Commits ticks until this node's log time reaches `end`, since without a commit a lagging node looks like an idle
+/// cluster. Returns false without quorum.
 async fn catch_up(context: &NodeContext, end: TimeMs) -> bool {
     let is_reached = || context.state.read().meta.now >= end;
     while !is_reached() {

@@ -1,4 +1,4 @@
-//! Outage mode in the API, the alarms and `route test`.
+//! Renders outage mode for the API, for alarms and for `route test`.
 
 use strowger_api as api;
 use strowger_model::acd::outage::{CALLBACK_DIGIT, OutageRow};
@@ -48,7 +48,7 @@ pub(crate) fn findings(state: &State) -> impl Iterator<Item = Finding> {
     })
 }
 
-/// What outage mode would do to a call.
+/// Describes how outage mode would treat a call; `None` if it does not apply.
 pub(crate) fn treatment(
     state: &State,
     site: &Site,

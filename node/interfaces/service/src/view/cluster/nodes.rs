@@ -58,7 +58,8 @@ impl NodeReachability<'_> {
         members.filter(|id| !self.is_reachable(*id)).collect()
     }
 
-    /// Why a service address is not served, where only this node's own view shows it.
+    /// Why a service address is not being served although the committed state shows a holder. This applies only without
+    /// quorum, when that state may be stale.
     pub(crate) fn unserved_reason(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
         let holder = row.holder.filter(|_| self.is_partitioned)?;
         let is_current_incarnation = || {
@@ -174,7 +175,7 @@ pub fn cluster(
         timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),
         backup_at: backups::newest(state).map(Into::into),
         key_saved: state.meta.key_saved,
-        // Known to the node, not to the state.
+        // The caller fills these in, since they are not in the replicated state.
         continuous_backup: None,
         recordings_lost: 0,
         messages_lost: 0,

@@ -1,4 +1,5 @@
-//! The inline content of a message: its new text and its previews.
+//! The parts of a message that are shown inline: the new text of a reply without its quotation, and attachment
+//! previews.
 
 use strowger_api as api;
 use strowger_model::conversation::{Message, MessageContent, MessageSender, reply_text};
@@ -17,7 +18,8 @@ pub(super) fn new_text(message: &Message) -> Option<String> {
     above_quotation(headers.get("subject").map_or("", String::as_str), text).map(str::to_owned)
 }
 
-/// `None` for a forward, and for inline answers, which need the lines that they answer.
+/// The text above a trailing quotation. `None` for a forward, and for inline replies, which make no sense without the
+/// quoted lines.
 fn above_quotation<'t>(subject: &str, text: &'t str) -> Option<&'t str> {
     let prefix = subject.split_once([':', '：']).map_or("", |(prefix, _)| prefix);
     // A gateway may put a tag such as [EXTERNAL] first.
@@ -31,7 +33,7 @@ fn above_quotation<'t>(subject: &str, text: &'t str) -> Option<&'t str> {
         return None;
     }
     let rest = text.trim_start().strip_prefix(reply.new_text.as_str())?;
-    // A signature below the quotation is folded with it.
+    // Keep a signature that precedes the quotation. One that follows it is collapsed together with the quotation.
     let rest = rest.trim_start().strip_prefix(reply.signature.as_str()).unwrap_or(rest);
     text.strip_suffix(rest).map(str::trim)
 }

@@ -1,4 +1,4 @@
-//! The progress of mailbox imports, and the alarms about messages that stay at their source.
+//! The progress of mailbox imports, and alarms about e-mails that are left in the mailbox instead of being imported.
 
 use strowger_api as api;
 use strowger_model::conversation::AccountRow;

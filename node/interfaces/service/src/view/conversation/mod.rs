@@ -1,4 +1,4 @@
-//! Conversations in the API, in `why` and in the alarms.
+//! Renders conversations for the API, for the `why` command and for alarms.
 
 mod content;
 pub mod mail_import;

@@ -92,7 +92,7 @@ pub(crate) fn appointment(case: &Case, row: &Appointment) -> api::Appointment {
     }
 }
 
-/// The earliest time for a case's promised callback, if its campaign is outside calling hours at the promised time.
+/// If a case's callback is promised outside its campaign's calling hours, the next time at which those hours open.
 pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<TimeMs> {
     let promised = row.content.call_back.filter(|_| row.is_open())?;
     let campaign = site.case_kind(&row.content.kind)?.campaign.as_ref()?;
@@ -204,7 +204,7 @@ pub fn open_cases(rows: &dyn RowsRead, site: &Site, list: CaseList, client: Opti
     desk_cases(rows, site, vec![list], |case| is_visible_to_client(case.content.client.as_ref(), client))
 }
 
-/// An agent's open cases with a date that is past or within a day.
+/// An agent's open cases whose next date has passed or is less than a day away.
 pub fn cases_of_agent(
     rows: &dyn RowsRead,
     site: &Site,

@@ -16,7 +16,8 @@ use strowger_state::State;
 use crate::limits;
 use crate::view::operations::alarms::Finding;
 
-/// One row per request, newest first. A restore reapplies an erasure in parts, one for each customer or address.
+/// One erasure receipt per request, newest first. A restore reapplies an erasure as several parts, one for each
+/// customer or address, and these are merged.
 pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
     // A row that is confirmed while it is being listed occurs twice.
     let parts: BTreeMap<_, ErasureRow> = rows.map(|row| (row.id, row)).collect();
@@ -32,7 +33,7 @@ pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
     requests.into_values().rev().collect()
 }
 
-/// Merges a part into the total, which is only as far along as its slowest part.
+/// Merges one part of an erasure into the total. The total counts as erased or confirmed only once every part does.
 fn add_part(total: &mut ErasureRow, part: ErasureRow) {
     let latest = |a: Option<TimeMs>, b: Option<TimeMs>| Some(a?.max(b?));
     total.erased_at = latest(total.erased_at, part.erased_at);
@@ -103,8 +104,8 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     }
 }
 
-/// A note if PostgreSQL may still hold the data. Before a node's purge its alarm decides this, and afterwards its host
-/// report.
+/// A note if PostgreSQL may still hold the erased data. Until a node has purged its own copy, this is inferred from its
+/// PostgreSQL alarm; afterwards its host report says so.
 fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
     let is_behind = row.confirmed_at.is_none()
         && state.nodes.values().any(|node| {

@@ -16,7 +16,8 @@ use strowger_site::screen_pop_url::LEAD_NAMES;
 
 use crate::security::access_scope::AccessScope;
 
-/// Adds the lead to a desk whose script is final. Returns it masked, for the screen pop URL.
+/// Adds the campaign lead to a desk, whose script must already be set. Returns the masked lead, for use in the screen
+/// pop URL.
 pub(super) fn add_to_desk(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
@@ -112,7 +113,8 @@ fn masked(task: &Task, mask: &Mask) -> Lead {
             HIDDEN.clone_into(value);
         } else if !mask.shows_numbers() {
             *value = mask.redact_text(value).into_owned();
-            // A file may write the lead's numbers in a format that the mask does not know, such as 212.555.0101.
+            // The imported file may contain the lead's numbers in a format that the mask does not recognise, such as
+            // 212.555.0101.
             let digits: String = value.chars().filter(char::is_ascii_digit).collect();
             let occurs = |number: &&String| digits.contains(&number[number.len().saturating_sub(DIGITS_MIN)..]);
             if let Some(number) = numbers.iter().find(occurs) {
@@ -123,7 +125,8 @@ fn masked(task: &Task, mask: &Mask) -> Lead {
     lead
 }
 
-/// Replaces each `{column}` once. An empty cell leaves a gap; braces that name no heading stay as written.
+/// Replaces each `{column}` placeholder with the lead's value, in a single pass. An empty cell becomes an empty string;
+/// a placeholder that names no column is left unchanged.
 fn personalise(text: &str, lead: &Lead, headings: &[String]) -> String {
     let mut pieces = text.split('{');
     let mut result = pieces.next().unwrap_or_default().to_owned();

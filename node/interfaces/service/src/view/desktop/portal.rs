@@ -48,7 +48,8 @@ pub(crate) fn historical_call(site: &Site, scope: &ExtensionScope, cdr: &CdrRow)
     if cdr.is_erased || !scope.held_at(cdr.call.0) {
         return None;
     }
-    // An external caller can present any number, so `from` alone proves nothing.
+    // Check the direction too: an external caller can spoof any number, so `from` alone does not show that the
+    // extension placed the call.
     let is_placed = cdr.direction == Direction::Out && cdr.callback.is_none();
     let (kind, number, talk_ms) = if is_placed && cdr.from == scope.number.as_str() {
         cdr.task.is_none().then_some(("out", Some(&cdr.to), cdr.talk_ms))?
@@ -87,13 +88,13 @@ fn received<'c>(
     });
     let talk_ms =
         connected.map(|segment| segment.to.unwrap_or(cdr.ended_at).since(segment.from)).reduce(u64::saturating_add);
-    // The receiver of a transferred outbound call talks to the callee, not to the colleague who dialled.
+    // An extension that takes over a transferred outbound call talks to the callee, not to the colleague who dialled.
     let has_callee = is_placed
         && cdr.segments.iter().any(|segment| is_at_phone(segment) && matches!(segment.party, LegRole::Trunk(..)));
     let number = if has_callee { Some(&cdr.to) } else { Some(&cdr.from).filter(|_| !cdr.is_withheld) };
     match talk_ms {
         Some(talk_ms) => Some(("in", number, talk_ms)),
-        // A colleague has answered the ring group.
+        // A ring group call that a colleague answered does not count as missed.
         None if !is_dialled && cdr.transfers.is_empty() && cdr.talk_ms > 0 => None,
         None => Some(("missed", number, 0)),
     }

@@ -20,8 +20,8 @@ use crate::view::acd::agent_name;
 use crate::view::count;
 use crate::view::crm::cases::{listed_case, open_cases};
 
-/// The queues that may serve the conversation's client, and their agents who handle its channel. A live chat needs one who
-/// is signed in.
+/// The transfer targets of a conversation: the queues that may serve its client, and their agents who handle its
+/// channel. For a live chat, only signed-in agents are listed.
 pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::DeskDestination> {
     let queues = site
         .queues
@@ -62,12 +62,12 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
     entries.chain(agents).collect()
 }
 
-/// Everything but the transfer targets.
+/// Builds the screen pop of a conversation, without its transfer targets.
 pub fn screen_pop(rows: &dyn RowsRead, site: &Site, row: &ConversationRow, mask: &Mask) -> api::DeskInteraction {
     let (tenant, client) = (&site.tenant, row.client.as_ref());
     let customer = row.customer.clone().map(|id| canonical_id(rows, tenant, id));
     let case = row.case.and_then(|id| read_case(rows, tenant, id));
-    // A desk without a call, so that the same masking applies.
+    // Build a temporary desk without a call, so that `mask_desk` can be reused.
     let mut desk = api::Desk {
         screen_pop: customer_screen_pop(rows, site, customer.as_ref(), &[]),
         cases: case.iter().map(|case| listed_case(rows, site, case)).collect(),

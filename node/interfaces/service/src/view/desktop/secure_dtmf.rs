@@ -23,8 +23,8 @@ fn secure_dtmf_title(site: &Site, name: &str) -> String {
     title.unwrap_or_else(|| name.to_owned())
 }
 
-/// Adds the secrets that the agent can request now. While the remote party is entering digits, the agent can cancel
-/// instead.
+/// Adds the secure DTMF captures that the agent can request now. While the remote party is entering digits, offers the
+/// command to cancel instead.
 pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), current: Option<(&CallRow, &LegRow)>) {
     let Some((call, leg)) = current else {
         return;

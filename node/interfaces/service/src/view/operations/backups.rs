@@ -1,7 +1,7 @@
 //! Alarms for overdue and failed backups.
 //!
-//! Every node takes a daily backup of the whole cluster, so only the newest counts. A single failure is reported only
-//! because that host may need attention.
+//! Every node takes a daily backup of the whole cluster, so only the newest backup of any node determines whether one
+//! is overdue. One node's failed backup is still reported, because that host may need attention.
 
 use strowger_model::cluster::address::NodeRow;
 use strowger_model::limits::DAY_MS;

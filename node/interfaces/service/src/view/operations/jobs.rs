@@ -11,8 +11,8 @@ use strowger_state::State;
 use super::alarms::Finding;
 use crate::operations::job_inventory::{JobEntry, queue_for};
 
-/// Prefixes the remedy of a queue's alarm while its circuit breaker is open, which is how other nodes detect that
-/// state.
+/// The prefix of an alarm's remedy text while the job queue's circuit breaker is open. Other nodes detect the open
+/// breaker by this prefix.
 pub const PAUSED: &str = "delivery is paused; ";
 
 pub fn alarm_code(kind: JobKind) -> &'static str {

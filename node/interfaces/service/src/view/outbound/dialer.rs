@@ -53,7 +53,7 @@ pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance
     lines.collect()
 }
 
-/// Rounded up, so that an exceeded limit never looks met.
+/// A percentage, rounded up so that an exceeded limit never appears to be met.
 fn percent(part: u64, total: u64) -> Option<f64> {
     let hundredths = (total > 0).then(|| (part * 10_000).div_ceil(total))?;
     Some(f64::from(u32::try_from(hundredths).ok()?) / 100.0)

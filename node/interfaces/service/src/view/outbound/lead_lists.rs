@@ -48,7 +48,7 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
     }
 }
 
-/// A task's lead data, with the id of its list in place of the name.
+/// A task's lead data. The `list` field holds the list's id, which the caller may replace with its name.
 pub(super) fn lead(row: &Lead) -> Option<api::TaskLead> {
     (*row != Lead::default()).then(|| api::TaskLead {
         list: row.list.map(|list| list.to_string()),

@@ -84,7 +84,8 @@ pub fn exclude_future_tasks(rows: &dyn RowsRead, (tenant, now): (&TenantId, Time
     let held = HeldTasks::read(rows, tenant, &campaign.name, now);
     let waiting = held.scheduled.iter().filter_map(|id| read_task(rows, tenant, *id));
     let paused: u64 = held.inactive_lists.iter().map(|list| list.counts.tasks.due).sum();
-    // A callback that an agent has promised opens to all agents an hour later.
+    // Check each task's own due time, because a callback that an agent has promised becomes available to other agents
+    // only an hour later.
     let is_later = |task: &Task| task.state == TaskState::Due && task.due > now;
     // The counters may be older than the rows.
     campaign.scheduled = (paused + count(waiting.filter(is_later).count())).min(campaign.due);
@@ -231,7 +232,7 @@ pub(crate) fn add_to_desk(
     }
 }
 
-/// Appends the built-in outcome of campaign calls, unless the site has one of that name.
+/// Appends the built-in answering machine outcome for campaign calls, unless the site defines an outcome of that name.
 fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
     fn last_number(tree: &[api::DeskOutcome]) -> Option<u64> {
         tree.iter().filter_map(|outcome| outcome.number.max(last_number(&outcome.children))).max()

@@ -303,7 +303,7 @@ fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination:
         }
     }
     choices.retain(|choice| Some(&choice.value) != hairpin);
-    // As for a real call, see `State::presented_caller_id`.
+    // Select the caller ID as `State::presented_caller_id` does for a real call.
     let is_forwarded = matches!(destination, Destination::Trunk { to: target, .. } if target != dialled);
     let is_external_forward = is_forwarded && from.e164.is_some();
     let presented = |spec: &TrunkSpec| {
@@ -332,7 +332,7 @@ fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination:
                 trunk_state => trunk_state.as_str().to_owned(),
             },
             free: u64::from(spec.channels).saturating_sub(in_use),
-            // Known to the node, not to the state.
+            // The caller fills in the resolved addresses, since they are not in the replicated state.
             addresses: Vec::new(),
         })
     });

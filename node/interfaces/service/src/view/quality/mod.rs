@@ -106,7 +106,8 @@ fn evaluation(evaluation: &Evaluation) -> api::ReviewEvaluation {
     }
 }
 
-/// The reference is the median, because one reviewer's critical error would skew a mean.
+/// The result of a calibration. Deviations are measured from the median, because one reviewer marking a critical error
+/// would skew a mean.
 fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
     let all = (row.state == ReviewState::Calibrated).then_some(&row.evaluations)?;
     let mut scores: Vec<u64> = all.iter().map(|evaluation| evaluation.grade.permille).collect();

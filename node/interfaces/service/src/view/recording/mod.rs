@@ -67,8 +67,8 @@ pub(super) fn reviewed(
     found.map(|row| recording(&row)).collect()
 }
 
-/// True if no node has a message's audio any more, as detected by a playback attempt or by this node, which lists it in
-/// `lost`.
+/// True if no node has a message's audio any more: either a failed playback marked the row, or this node detected the
+/// loss and lists it in `lost`.
 pub fn has_lost_audio(row: &VoicemailRow, lost: &BTreeSet<RecordingId>) -> bool {
     row.is_lost || lost.contains(&row.id)
 }

@@ -1,4 +1,4 @@
-//! Targets and canaries in the API, the alarms, `why` and `route test`.
+//! Renders KPI targets and canary rollouts for the API, for alarms, and for the `why` and `route test` commands.
 
 use strowger_analytics::statistics::targets::TargetMeasurement;
 use strowger_analytics::statistics::visibility::Visibility;
@@ -26,7 +26,8 @@ impl AccessScope {
         }
     }
 
-    /// True if a target's committed check is visible. It covers every owner of its queues' names.
+    /// True if a target's committed check is visible. The check includes calls from any previous owner of its queues,
+    /// so it is hidden if it overlaps a period that this scope may not see.
     pub fn can_view_target_check(&self, state: &State, row: &TargetRow) -> bool {
         let site = state.site(&row.tenant);
         site.and_then(|site| site.targets.get(&row.name)).is_some_and(|spec| {

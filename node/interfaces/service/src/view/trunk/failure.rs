@@ -1,4 +1,5 @@
-//! Describes which trunk failed a call and why, since the caller's status alone looks like a local restriction.
+//! Describes which trunk failed a call and why. From the SIP status alone, a trunk failure can look like a local
+//! restriction.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole};

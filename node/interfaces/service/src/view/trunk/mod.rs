@@ -35,7 +35,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                     .map(|to| api::Destination {
                         uri: to.value.clone(),
                         state: state.destination_reachability(&key, &to.value).as_str().to_owned(),
-                        // Known to the node, not to the state.
+                        // The caller fills in the resolved addresses, since they are not in the replicated state.
                         addresses: Vec::new(),
                     })
                     .collect(),

@@ -147,7 +147,7 @@ pub struct LegRow {
     ended_at: Option<u64>,
     cause: Option<Cause>,
     late: bool,
-    /// Nested postcard that only a failover would read.
+    /// A nested postcard value, which is only needed for failover.
     #[serde(serialize_with = "as_none")]
     checkpoint: Option<Vec<u8>>,
 }

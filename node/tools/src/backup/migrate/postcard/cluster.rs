@@ -63,7 +63,7 @@ pub struct AddressRow {
     epoch: u32,
     #[serde(rename = "place")]
     position: u32,
-    /// These nodes are not in the new cluster.
+    /// Converted to an empty map, because these nodes are not in the new cluster.
     #[serde(serialize_with = "as_empty_map")]
     barred: BTreeSet<u64>,
 }

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-/// This format had no retention period. The default of 180 days would delete older CDRs at the first
-/// start.
+/// The retention period for migrated sites, in days. The old format had none, and the default of 180 days would delete
+/// older CDRs at the first start.
 fn longest_retention() -> u32 {
     36_500
 }

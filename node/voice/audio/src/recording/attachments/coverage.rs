@@ -14,7 +14,7 @@ use super::{AttachmentRequest, Attachments};
 use crate::recording::limits;
 
 impl Attachments {
-    /// The files that this node lacks, by name and size. Blocks.
+    /// The attachments whose local file is missing or has the wrong size. Blocks.
     pub fn missing(&self) -> Vec<AttachmentId> {
         let rows = self.cluster.rows();
         scan_all(&*rows, Table::Attachment, Vec::new(), None)

@@ -13,7 +13,8 @@ use strowger_platform::disk::DiskSpace;
 use crate::recording::limits;
 use crate::recording::store::FileStore;
 
-/// A download and the replication may write the same temporary file, through different handles.
+/// Serialises writes, since a download and replication may write the same temporary file through different store
+/// instances.
 static WRITING: Mutex<()> = Mutex::new(());
 
 pub type AttachmentStore = FileStore<AttachmentId>;
@@ -78,7 +79,7 @@ impl AttachmentStore {
         })
     }
 
-    /// Fails once the remaining space is reserved for RocksDB.
+    /// Fails if the disk is nearly full, since the remaining space is reserved for RocksDB.
     pub(super) fn check_space(&self) -> io::Result<()> {
         let space = DiskSpace::measure(&self.dir.with_file_name("."))?;
         match space.classify(DiskStatus::Normal) {

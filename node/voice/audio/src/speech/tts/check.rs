@@ -1,5 +1,6 @@
-//! Raises an alarm while this node cannot synthesise prompt variables. Static text is synthesised by the node that
-//! applies the site, so without this check a caller would be the first to notice.
+//! Raises an alarm while this node cannot synthesise prompt variables. Static text is synthesised only by the node that
+//! applies the site, so without this check a broken TTS engine on any other node would go unnoticed until a call needed
+//! it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

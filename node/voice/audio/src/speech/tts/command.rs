@@ -1,8 +1,8 @@
-//! Runs the TTS command. It takes the text from stdin or its command line, and writes an audio file to stdout.
+//! Runs the TTS command, which takes the text from stdin or its command line and writes an audio file to stdout.
 //!
-//! The text is untrusted and the command is third-party code, so it is sandboxed: it inherits no environment variables,
-//! no file descriptors (ours are all close-on-exec) and no network capabilities, and runs in its own empty directory.
-//! Time, memory, files and output are limited.
+//! The text is untrusted and the command is third-party code, so the process is sandboxed: it inherits no environment
+//! variables except `PATH`, no file descriptors (ours are all close-on-exec) and no network capabilities, and runs in
+//! its own empty directory. Time, memory, files and output are limited.
 
 use std::borrow::Cow;
 use std::io::ErrorKind;
@@ -144,7 +144,7 @@ impl TtsCommand {
             return Ok(audio);
         }
         let stderr_tail = String::from_utf8_lossy(&stderr_tail);
-        // A traceback ends with its cause.
+        // Report the last line of stderr, which is where a traceback states the cause.
         let last = stderr_tail.lines().rfind(|line| !line.trim().is_empty());
         Err(failed(last.map_or_else(|| status.to_string(), |line| line.trim().to_owned())))
     }
@@ -233,7 +233,7 @@ echo
         let [variables, files, core, memory, descriptors @ ..] = &output[..] else {
             panic!("{output:?}");
         };
-        // The shell adds some.
+        // The shell itself sets the last four variables.
         let allowed = ["HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_"];
         let mut names = variables.split_whitespace();
         assert!(names.all(|name| allowed.contains(&name)), "{variables}");

@@ -61,14 +61,14 @@ fn language_of(voice: &str) -> Option<&str> {
     is_language.then_some(first)
 }
 
-/// True if the text has Chinese or Japanese characters. CJK punctuation counts, because a template made only of values
-/// has nothing else.
+/// True if the text has Chinese or Japanese characters. CJK punctuation counts too, because it is the only hint of the
+/// language in a template that consists solely of variables.
 fn has_hanzi(text: &str) -> bool {
     let ranges = ['\u{3001}'..='\u{30ff}', '\u{3400}'..='\u{9fff}'];
     text.chars().any(|c| ranges.iter().any(|range| range.contains(&c)))
 }
 
-/// TTS engines treat each line as a separate utterance.
+/// Joins the text into one line, because TTS engines treat each line as a separate utterance.
 fn single_line(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ")

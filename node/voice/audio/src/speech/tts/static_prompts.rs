@@ -1,8 +1,9 @@
 //! Synthesises a site's static prompts while it is loaded, reusing the audio of prompts that the active site already
 //! has.
 //!
-//! One request has time for only a limited number of prompts. The rest get placeholder audio that must never be played,
-//! so that loading can finish. The next request finds the finished prompts in the cache and continues.
+//! Each apply request has a time budget. Prompts that do not fit into it get placeholder audio, so that loading can
+//! finish, but the site is then not applied. The next request finds the finished prompts in the cache and continues
+//! with the rest.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

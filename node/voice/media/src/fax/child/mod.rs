@@ -19,7 +19,7 @@ use self::library::Library;
 use crate::fax::job::{FaxError, INPUT, JOB, Job, PDF, PNG, Report, TIFF};
 use crate::fax::limits;
 
-/// The body of `strowgerd fax-modem`.
+/// The entry point of `strowgerd fax-modem`.
 pub fn run() {
     if let Err(error) = run_job() {
         print_result(&Err(error));

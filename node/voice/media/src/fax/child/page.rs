@@ -7,7 +7,7 @@ const STANDARD_DPI: f32 = 98.0;
 const FINE_DPI: f32 = 196.0;
 /// One metre at fine resolution. Longer images are scaled down.
 const HEIGHT_MAX: f32 = 7_716.0;
-/// Ordered dithering of mid-tones only, so that paper stays white and text black.
+/// Thresholds for ordered dithering. Only mid-tones are dithered, so that paper stays white and text black.
 const THRESHOLDS: [[usize; 2]; 2] = [[80, 152], [188, 116]];
 
 #[derive(Clone, Copy)]

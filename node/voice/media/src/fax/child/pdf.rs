@@ -1,4 +1,4 @@
-//! Wraps fax pages in a PDF, without changing a pixel.
+//! Wraps fax pages in a PDF losslessly.
 
 use pdf_writer::{Content, Filter, Name, Pdf, Rect, Ref};
 
@@ -6,7 +6,7 @@ use super::page::Geometry;
 
 const IMAGE: Name<'_> = Name(b"Fax");
 
-/// Each page is its geometry and T.6 data.
+/// Writes a PDF from each page's geometry and T.6 data.
 pub(super) fn write(pages: &[(Geometry, Vec<u8>)]) -> Vec<u8> {
     let integer = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
     let mut pdf = Pdf::new();

@@ -20,7 +20,7 @@ struct Image<'a> {
     strip: &'a [u8],
 }
 
-/// Pages count from 1.
+/// Writes the PNG of one page. Page numbers start at 1.
 pub(super) fn render(library: &Library, page: u32) -> Result<(), FaxError> {
     let missing = || FaxError::Document(format!("the document has no fax page {page}"));
     let pdf = fs::read(INPUT)?;
@@ -57,7 +57,7 @@ fn number<T: std::str::FromStr>(dictionary: &[u8], key: &str, index: usize) -> O
     value.split_whitespace().nth(index)?.trim_matches(['[', ']']).parse().ok()
 }
 
-/// The smallest file from which libtiff decodes the strip.
+/// Wraps the image in a minimal TIFF file, so that libtiff can decode it.
 fn wrap_in_tiff(image: &Image<'_>) -> Vec<u8> {
     const LONG: u16 = 4;
     const ENTRIES: u16 = 6;

@@ -1,13 +1,14 @@
 //! Reorders received audio, and distinguishes packet loss from silence suppression.
 //!
-//! Unlike a jitter buffer, it never drops or inserts samples in a continuous stream: a demodulator needs no steady
-//! rate.
+//! Unlike a jitter buffer, it never drops or inserts samples in a continuous stream, because the demodulator does not
+//! need them at a steady rate.
 
 /// Later packets to buffer before a missing one counts as lost.
 const DEPTH: usize = 4;
 /// A larger jump of the sequence number starts a new stream.
 const JUMP_MAX: u16 = 100;
-/// After this many samples without a packet, the line is silent. The T.30 timers run on received samples.
+/// After this many samples without a packet, silence is generated. The T.30 timers advance only with received samples,
+/// and would otherwise stop.
 const SILENT_AFTER: usize = 6_000;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The modem's main loop: connects the IPC link to a T.30 terminal, over audio or T.38.
 //!
-//! A receiver reports a complete fax before it confirms the last page, and pauses until the fax is stored. So a sender
-//! never sees success for a fax that a node failure can still lose.
+//! When receiving, the modem reports the complete fax to the daemon and withholds the confirmation of the last page
+//! until the fax is stored. The sender therefore never sees success for a fax that a node failure could still lose.
 
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixDatagram;
@@ -16,7 +16,8 @@ use crate::fax::job::{FaxError, INPUT, Report, Settings};
 use crate::fax::limits;
 use crate::fax::link::{self, MESSAGE_BYTES_MAX, Message, T38};
 
-/// Seconds without a message after which the call counts as ended. Ticks start with the ACK, which may take 32 s.
+/// Seconds without a message after which the call counts as ended. The first tick comes only after the SIP ACK, which
+/// may take 32 s.
 const IDLE_S_MAX: u32 = 40;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

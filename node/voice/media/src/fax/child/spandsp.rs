@@ -37,7 +37,7 @@ struct CallbackState {
     completion: Cell<Option<c_int>>,
 }
 
-/// One T.30 session. `front_end` and `t30` are valid until it is dropped, which all `unsafe` blocks rely on.
+/// One T.30 session. All `unsafe` blocks rely on `front_end` and `t30` staying valid until this value is dropped.
 pub(super) struct Terminal<'l> {
     library: &'l Library,
     front_end: Handle,
@@ -94,27 +94,27 @@ impl<'l> Terminal<'l> {
 
     pub(super) fn receive_audio(&mut self, samples: &mut [i16]) {
         assert!(!self.is_t38);
-        // SAFETY: an audio terminal, and a buffer with its length.
+        // SAFETY: `front_end` is an audio terminal, and the length is that of the buffer.
         unsafe { (self.library.fax_rx)(self.front_end, samples.as_mut_ptr(), c_length(samples.len())) };
     }
 
     /// Keeps the demodulator in sync across lost samples; silence would look like carrier loss.
     pub(super) fn conceal_loss(&mut self, samples: usize) {
         assert!(!self.is_t38);
-        // SAFETY: an audio terminal.
+        // SAFETY: `front_end` is an audio terminal.
         unsafe { (self.library.fax_rx_fillin)(self.front_end, c_length(samples)) };
     }
 
     /// Fills `frame` with the modem's output; samples beyond the end of the signal are left unchanged.
     pub(super) fn transmit_audio(&mut self, frame: &mut [i16]) {
         assert!(!self.is_t38);
-        // SAFETY: an audio terminal, and a buffer with its length.
+        // SAFETY: `front_end` is an audio terminal, and the length is that of the buffer.
         unsafe { (self.library.fax_tx)(self.front_end, frame.as_mut_ptr(), c_length(frame.len())) };
     }
 
     pub(super) fn receive_ifp(&mut self, sequence: u16, packet: &[u8]) {
         assert!(self.is_t38);
-        // SAFETY: a T.38 terminal, and a buffer with its length.
+        // SAFETY: `front_end` is a T.38 terminal, and the length is that of the buffer.
         unsafe {
             let core = (self.library.t38_terminal_get_t38_core_state)(self.front_end);
             (self.library.t38_core_rx_ifp_packet)(core, packet.as_ptr(), c_length(packet.len()), sequence);
@@ -124,7 +124,7 @@ impl<'l> Terminal<'l> {
     /// Advances time, and returns the IFP packets that are due with their repeat counts.
     pub(super) fn transmit_ifp(&mut self, samples: u16) -> Vec<(Vec<u8>, c_int)> {
         assert!(self.is_t38);
-        // SAFETY: a T.38 terminal.
+        // SAFETY: `front_end` is a T.38 terminal.
         unsafe { (self.library.t38_terminal_send_timeout)(self.front_end, samples.into()) };
         self.state.packets.take()
     }
@@ -139,7 +139,7 @@ impl<'l> Terminal<'l> {
     }
 
     pub(super) fn terminate(&mut self) {
-        // SAFETY: see the type.
+        // SAFETY: `t30` is valid until `self` is dropped.
         unsafe { (self.library.t30_terminate)(self.t30) };
     }
 
@@ -148,7 +148,8 @@ impl<'l> Terminal<'l> {
         statistics.pages_rx.max(statistics.pages_tx).unsigned_abs()
     }
 
-    /// Success depends on the confirmations alone: many machines hang up without a DCN.
+    /// The session's result. Success depends only on the page confirmations, because many fax machines hang up without
+    /// sending DCN.
     pub(super) fn report(&self) -> Report {
         let statistics = self.statistics();
         // Without ECM, a sender may carry on after a rejected page instead of repeating it.
@@ -184,7 +185,7 @@ impl<'l> Terminal<'l> {
 impl Drop for Terminal<'_> {
     fn drop(&mut self) {
         let free = if self.is_t38 { self.library.t38_terminal_free } else { self.library.fax_free };
-        // SAFETY: the terminal is of this kind, and is not used again.
+        // SAFETY: `free` matches the terminal's type, and the terminal is not used again.
         unsafe { free(self.front_end) };
     }
 }

@@ -35,7 +35,8 @@ pub(super) fn has_read_corrupt_data() -> bool {
     IS_CORRUPT.load(Ordering::Relaxed)
 }
 
-/// An open file at one of its pages. `handle` is valid until it is dropped, which all `unsafe` blocks rely on.
+/// An open TIFF file, positioned at one page. All `unsafe` blocks rely on `handle` staying valid until this value is
+/// dropped.
 pub(super) struct Tiff<'l> {
     library: &'l Library,
     handle: Handle,
@@ -55,7 +56,7 @@ impl<'l> Tiff<'l> {
 
     /// Moves to the next page; false after the last.
     pub(super) fn advance(&mut self) -> Option<bool> {
-        // SAFETY: see the type.
+        // SAFETY: `handle` is valid until `self` is dropped.
         unsafe {
             if (self.library.TIFFLastDirectory)(self.handle) != 0 {
                 return Some(false);
@@ -64,9 +65,10 @@ impl<'l> Tiff<'l> {
         }
     }
 
-    /// `None` also for an empty or oversized page. Without a plausible resolution, 200 dpi is assumed.
+    /// The page's size and resolution; `None` if it is empty or oversized. If the resolution is missing or implausible,
+    /// 200 dpi is assumed.
     pub(super) fn geometry(&self) -> Option<Geometry> {
-        // SAFETY: the types are those of the tags.
+        // SAFETY: each value has the type that libtiff defines for its tag.
         let ([width, height], resolution, unit) = unsafe {
             (
                 [WIDTH, LENGTH].map(|tag| usize::try_from(self.field(tag, 0_u32)).unwrap_or(0)),
@@ -80,12 +82,12 @@ impl<'l> Tiff<'l> {
         fits.then_some(Geometry { width, height, x_dpi, y_dpi })
     }
 
-    /// The bits of a plain bilevel page; `None` for other page formats too.
+    /// The pixels of an untiled, upright bilevel page; `None` for any other format.
     pub(super) fn bilevel(&mut self) -> Option<Vec<u8>> {
         let geometry = self.geometry()?;
         let row_bytes = geometry.width.div_ceil(8);
         let mut bits = vec![0; row_bytes * geometry.height];
-        // SAFETY: the types are those of the tags, and each row has the size of a scanline.
+        // SAFETY: each value has the type that libtiff defines for its tag, and each row has the size of a scanline.
         unsafe {
             let photometric = self.field(PHOTOMETRIC, 0_u16);
             let is_plain = photometric <= 1
@@ -104,7 +106,7 @@ impl<'l> Tiff<'l> {
         Some(bits)
     }
 
-    /// The luminance of each pixel, on white paper.
+    /// The luminance of each pixel. Transparent areas are white.
     pub(super) fn grey(&mut self) -> Option<Vec<u8>> {
         let Geometry { width, height, .. } = self.geometry()?;
         let mut pixels = vec![0_u32; width * height];
@@ -121,7 +123,7 @@ impl<'l> Tiff<'l> {
 
     /// The T.6 data of a page that [`Tiff::append`] wrote.
     pub(super) fn encoded(&mut self) -> Option<Vec<u8>> {
-        // SAFETY: a buffer with its length.
+        // SAFETY: `strip` is `size` bytes long.
         unsafe {
             let size = (self.library.TIFFRawStripSize)(self.handle, 0);
             let mut strip = vec![0; size.try_into().ok()?];
@@ -145,7 +147,7 @@ impl<'l> Tiff<'l> {
             (RESOLUTION_UNIT, 2),
         ];
         let (set, size) = (self.library.TIFFSetField, page.bits.len().cast_signed());
-        // SAFETY: variadic integers are passed as int and floats as double; a buffer with its length.
+        // SAFETY: variadic integers are passed as int and floats as double, and `page.bits` is `size` bytes long.
         let done = unsafe {
             integers.into_iter().all(|(tag, value)| set(self.handle, tag, value) == 1)
                 && set(self.handle, X_RESOLUTION, f64::from(x_dpi)) == 1

@@ -1,4 +1,5 @@
-//! UDPTL framing with redundancy (ITU-T T.38 §9.1, in aligned PER). Of an FEC datagram, only the primary packet is used.
+//! UDPTL framing with redundancy (ITU-T T.38 §9.1, in aligned PER). FEC data is ignored: only the primary packet of
+//! such a datagram is used.
 
 use std::collections::VecDeque;
 
@@ -6,7 +7,7 @@ use crate::fax::link::T38;
 
 /// Earlier packets repeated in each datagram.
 const REDUNDANCY: usize = 3;
-/// A datagram further behind than this starts a new stream.
+/// A datagram up to this many sequence numbers behind is dropped as late. One further behind starts a new stream.
 const LATE_MAX: u16 = 100;
 
 pub(super) struct Udptl {
@@ -84,7 +85,7 @@ fn read_length(rest: &mut &[u8]) -> Option<u16> {
     match *rest.split_off_first()? {
         short @ ..0x80 => Some(short.into()),
         high @ 0x80..0xC0 => Some(u16::from_be_bytes([high & 0x3F, *rest.split_off_first()?])),
-        // Fragments start at 16 KB.
+        // PER fragments only lengths of 16 KB or more, which are not supported.
         _ => None,
     }
 }

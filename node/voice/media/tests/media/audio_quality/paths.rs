@@ -1,4 +1,4 @@
-//! Every audio path through the engine, and its quality limits.
+//! Checks every audio path through the engine against quality limits.
 
 use std::sync::Arc;
 
@@ -8,22 +8,22 @@ use super::measure::{Meter, SpeechReport, ToneReport};
 use super::testbed::{Sink, Testbed};
 use strowger_kit::audio::source::announcements;
 
-/// The just-noticeable difference in loudness is about 1 dB.
+/// Maximum level error. The just-noticeable difference in loudness is about 1 dB.
 const LEVEL_DB: f64 = 1.0;
-/// The just-noticeable difference in pitch is 2 to 3 Hz.
+/// Maximum median frequency error. The just-noticeable difference in pitch is 2 to 3 Hz.
 const OFFSET_HZ: f64 = 1.0;
-/// The mixer tracks a phone's clock by stretching packets by one sample. For a few seconds every few minutes, a 1,000
-/// Hz tone is then off by 6 Hz, a tenth of a semitone.
+/// Maximum frequency error in any one second. The mixer tracks a phone's clock by stretching packets by one sample. For
+/// a few seconds every few minutes, a 1,000 Hz tone is then off by 6 Hz, a tenth of a semitone.
 const OFFSET_HZ_MAX: f64 = 8.0;
-/// A quarter of a packet, the shortest measurable gap. The test network is lossless, so a single missing packet is a
-/// failure.
+/// Maximum gap: a quarter of a packet, the shortest that can be measured. The test network is lossless, so a single
+/// missing packet is a failure.
 const GAP_MS: f64 = 5.0;
-/// Relayed audio is not buffered. Opus adds 7 ms, and G.722 about 3 ms.
+/// Maximum delay of relayed audio, which is not buffered. Opus adds 7 ms, and G.722 about 3 ms.
 const RELAYED_MS: f64 = 20.0;
-/// A mouth-to-ear delay of up to 150 ms is acceptable (ITU-T G.114). The mixer may use half, leaving the rest to the
-/// phones and the network.
+/// Maximum delay of mixed audio. A mouth-to-ear delay of up to 150 ms is acceptable (ITU-T G.114). The mixer may use
+/// half, leaving the rest to the phones and the network.
 const MIXED_MS: f64 = 75.0;
-/// Far below the noise that G.711 adds to a voice, which is at −38 dB.
+/// Maximum crosstalk. It is far below G.711's quantisation noise, which is at −38 dB.
 const LEAKAGE_DB: f64 = -60.0;
 /// The fraction of seconds in which speech may fail to match. While the mixer tracks clock drift, no single delay fits
 /// the whole window.

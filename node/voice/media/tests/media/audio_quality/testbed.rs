@@ -10,7 +10,8 @@ use super::measure::{Block, Meter, SpeechMeter, ToneMeter};
 use strowger_kit::audio::codec::PhoneCodec;
 use strowger_kit::audio::source::{AudioSource, Clock, PACKET_SAMPLES, RATE, SAMPLE_NS};
 
-/// Addresses that no other test uses, because RTCP goes to the port after the phones' port.
+/// Dedicated addresses, because RTCP is sent to the phones' port plus one, which another test could be using on a
+/// shared address.
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 2));
 /// Timeout for a packet to cross the loopback interface.
@@ -54,7 +55,8 @@ struct Phone {
 }
 
 impl Testbed {
-    /// With speech, only measured phones send it. Without, each phone sends its tone.
+    /// If `speech` is given, the measured phones send it and the others send silence. Otherwise each phone sends its
+    /// own tone.
     pub fn new(speech: Option<Arc<[i16]>>) -> Self {
         let start = Instant::now();
         let media = SimulatedEngine::new(EngineConfig::default(), start);
@@ -88,7 +90,7 @@ impl Testbed {
             to: SocketAddr::new(SERVICE, ports.rtp_port),
             codec,
             phone_codec: PhoneCodec::new(codec),
-            // Stagger the phones, off the millisecond grid.
+            // Stagger the phones' start times, so that they do not align with millisecond boundaries.
             clock: Clock::new(index as u64 * 1_300_000, drift_ppm),
             source: match self.speech {
                 Some(_) => AudioSource::Silence,

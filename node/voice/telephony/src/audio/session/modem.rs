@@ -1,4 +1,5 @@
-//! Sessions terminated by the fax modem: our T.38 parameters, and keeping the modem on the negotiated transport.
+//! Support for sessions that terminate at the built-in fax modem: builds our T.38 parameters, and notifies the modem of
+//! the negotiated transport.
 
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
@@ -67,7 +68,8 @@ impl MediaSession {
         self.update_modem();
     }
 
-    /// The modem ignores an unchanged transport, so a session refresh does not disturb it.
+    /// Sends the negotiated transport to the modem. The modem ignores it if it is unchanged, so a session refresh does
+    /// not disturb a fax.
     pub(super) fn update_modem(&self) {
         let (Some(ModemLink(link)), Some(negotiated)) = (&self.modem, &self.negotiated) else {
             return;

@@ -1,9 +1,9 @@
 //! The WebRTC-specific part of a session: ICE credentials and DTLS-SRTP keys.
 //!
-//! Both survive a failover. The credentials are in the SDP that the leg's row stores anyway, and the keys are added
-//! when the handshake completes. The browser therefore notices only a short gap: its next packet and connectivity check
-//! are handled at the same address. An ICE restart would have to wait for signalling, whose connection was lost with
-//! the node.
+//! Both survive a failover: the credentials are part of the SDP stored in the leg's row, and the keys are added to the
+//! row when the handshake completes. The new owner handles the browser's packets and connectivity checks at the same
+//! address, so the browser notices only a short gap. An ICE restart would be slower, because the signalling connection
+//! was lost with the node and must be re-established first.
 //!
 //! If the node failed during the handshake there are no keys, so the browser is offered an ICE restart and repeats the
 //! handshake.
@@ -34,8 +34,8 @@ impl MediaSession {
         self.local.webrtc = new_attributes();
     }
 
-    /// Our side for an answer to this offer. A browser that is new to the session, or restarts ICE, gets new
-    /// credentials.
+    /// The local media parameters for answering this offer. A browser that is new to the session, or restarts ICE, gets
+    /// new credentials.
     pub(super) fn local_media_for(&self, offer: &str, ours: LocalMedia) -> LocalMedia {
         let Some(theirs) = sdp::parse_webrtc(offer) else {
             return ours;

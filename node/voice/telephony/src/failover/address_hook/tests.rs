@@ -9,7 +9,7 @@ use super::*;
 const FIRST: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 const SECOND: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 
-/// Whether the node has a lease.
+/// A stub owner; the flag says whether the node has a lease.
 impl HookOwner for Arc<AtomicBool> {
     fn holds(&self, _: IpAddr, _: u32) -> bool {
         self.load(Ordering::SeqCst)

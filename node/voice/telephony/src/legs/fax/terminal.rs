@@ -20,7 +20,7 @@ use crate::audio::session::MediaSession;
 use crate::audio::session::modem::t38_parameters;
 use crate::fax::FaxTransfer;
 
-/// A re-INVITE is not possible before the ACK, or during another one.
+/// Delay between attempts. A re-INVITE cannot be sent before the ACK, or while another one is in progress.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 const ATTEMPTS_MAX: u32 = 6;
 /// The receiver usually offers T.38, so a sender waits this long before offering it.
@@ -53,7 +53,7 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
     });
 }
 
-/// False if the leg has ended meanwhile.
+/// Connects the modem to the leg's session and to the RTP engine. False if the leg has ended in the meantime.
 fn attach(shared: &Shared, leg: LegId, link: &Arc<UnixDatagram>) -> bool {
     let attach_modem =
         |entry: &mut LegEntry| entry.session.as_mut().map(|session| session.attach_modem(Arc::clone(link)));
@@ -97,7 +97,8 @@ impl FaxTerminal {
     }
 }
 
-/// Without T.38, a transferred wideband call has to change to G.711.
+/// Falls back to G.711 passthrough when T.38 is unavailable. Only a leg on a wideband codec, as after a transfer, needs
+/// renegotiating.
 pub(super) fn fall_back(shared: &Shared, leg: LegId) {
     let is_wideband = |entry: &mut LegEntry| {
         entry.session.as_ref().is_some_and(|session| session.fax().is_none() && session.codec().is_wideband())

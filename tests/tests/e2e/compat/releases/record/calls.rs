@@ -65,7 +65,7 @@ fn back_up_during_calls(fixture: &Fixture, api: &Api) {
     let colleague = registered("1002");
     let outbound = colleague.call(SERVER, "962340001");
     wait_for_tone(&outbound, TRUNK_HZ);
-    // Longer than a short abandon.
+    // Wait long enough that the abandoned call does not count as a short abandon.
     std::thread::sleep(Duration::from_secs(5));
     let answered = anna.call(SERVER, "4008");
     wait_for_tone(&answered, EXTENSION_HZ);
@@ -108,7 +108,8 @@ fn place_training_call(fixture: &Fixture, api: &Api) {
     assert_eq!(trainee.register(SERVER, 0), Some(200));
 }
 
-/// The watched extension never changes its state, so no unanswered NOTIFY ends the subscription.
+/// Leaves a BLF subscription in the fixture. The watched extension never changes state, so no unanswered NOTIFY can end
+/// the subscription.
 fn subscribe_to_blf() {
     let login = Login::new("1002", "fixture-secret-1002");
     let mut blf = BlfPhone::new([127, 0, 0, 80].into(), login, SERVER);

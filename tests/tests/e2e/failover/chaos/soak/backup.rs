@@ -22,7 +22,7 @@ const RPO_MS: u64 = 60_000;
 pub struct Backup(Offsite);
 
 impl Backup {
-    /// Adds `[backup]` with a rolling restart, and saves the key.
+    /// Enables `[backup]` on every node with a rolling restart, and saves the backup key.
     pub fn enable(cluster: &mut NetnsCluster) -> Self {
         let offsite = Offsite::new();
         let [archive, first, key] = ["archive", "first", "key"].map(|name| offsite.path(name));
@@ -39,7 +39,7 @@ impl Backup {
         Self(offsite)
     }
 
-    /// Kills all nodes, and checks that a restored one has the same rows and files.
+    /// Kills all nodes, restores a node from the backup, and checks that it has the same rows and files.
     pub fn verify(&self, cluster: &mut NetnsCluster, stored: &Stored, audit: &mut Audit) {
         wait_archived(&cluster.api(SURVIVOR));
         for node in cluster.numbers() {

@@ -1,4 +1,5 @@
-//! A progressive campaign with a steady supply of leads. The carrier counts the calls.
+//! A progressive campaign with a steady supply of leads. The mock carrier records every call, so that missed and
+//! repeated calls can be detected.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ pub struct Campaign {
     carrier: Phone,
     agents: Phone,
     leads: Vec<String>,
-    /// The carrier's calls by callee and start.
+    /// The calls that the carrier received, keyed by called number and start time.
     calls: BTreeMap<String, BTreeMap<Instant, CallView>>,
 }
 
@@ -91,7 +92,7 @@ impl Workload for Campaign {
         });
     }
 
-    /// Every lead is reached, and is redialled only after a call that a kill interrupted.
+    /// Checks that every lead was reached, and was redialled only if a node kill interrupted the previous call.
     fn verify(&mut self, stored: &Stored, audit: &mut Audit) -> String {
         self.collect_calls();
         let (tasks, mut redials) = (stored.index("leads", "number"), 0);

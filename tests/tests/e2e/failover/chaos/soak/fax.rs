@@ -1,5 +1,5 @@
-//! T.38 faxes in alternating directions, each with a unique page. The gateway does not retransmit, so inbound faxes go
-//! to the survivor; outbound ones run on any node.
+//! Alternating inbound and outbound T.38 faxes, each with a unique page. The mock gateway does not retransmit SIP
+//! messages, so inbound faxes go to the node that is never killed; outbound faxes run on any node.
 
 use std::net::IpAddr;
 use std::path::PathBuf;

@@ -12,15 +12,16 @@ use super::stored_data::Stored;
 use super::workload::{Audit, Nodes, Workload};
 use crate::failover::chaos::load::QueueCaller;
 
-/// Each mailbox accepts 50 messages from unauthenticated callers, so these last for ten hours.
+/// The mailboxes that receive voicemail. Each accepts 50 messages from unauthenticated callers, so this many are enough
+/// for a ten-hour run.
 pub const MAILBOXES: Range<usize> = 6_000..6_100;
-/// Covers the greeting, the beep and the message.
+/// Long enough for the greeting, the beep and the message.
 const CALL_DURATION: Duration = Duration::from_secs(7);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const VOICEMAIL_MS_MIN: u64 = 4_000;
-/// Agents hang up after 1.5 s.
+/// The minimum audio in a queue call's recording. Agents hang up after 1.5 s.
 const RECORDING_MS_MIN: u64 = 1_000;
-/// The documented loss of two seconds, plus the failover time.
+/// How much audio a recording may lose in a failover: the documented two seconds, plus the failover time.
 const FAILOVER_LOSS_MS: u64 = 3_000;
 
 #[derive(Default)]

@@ -23,8 +23,8 @@ use crate::conversation::email::{field, mail};
 use crate::conversation::sms::Smsc;
 use crate::failover::chaos::load::agents_device;
 
-/// Rendezvous hashing places the connectors of this name on the survivor, where their leaks show. The channels' own
-/// failover tests kill a connector's node.
+/// The account name is chosen so that rendezvous hashing places its connectors on the survivor, where leaks are
+/// measured. Killing a connector's node is covered by each channel's own failover test.
 const ACCOUNT: &str = "help";
 const BRIDGE_SECRET: &str = "0123456789abcdef0123";
 const BRIDGE_PORT: u16 = 4_790;
@@ -93,7 +93,7 @@ trait FarEnd: Send + 'static {
 
 struct Conversations<F> {
     far_end: F,
-    /// When the reply of each completed contact was in flight.
+    /// For each completed contact, the time span in which its reply was in flight.
     spans: BTreeMap<usize, [Instant; 2]>,
 }
 
@@ -110,8 +110,8 @@ impl<F: FarEnd> Workload for Conversations<F> {
         F::CHANNEL
     }
 
-    /// Without `interruptible`, a conversation shows its agent as talking, which the checks would report as a stuck
-    /// call.
+    /// Sets `interruptible`, because otherwise an agent in a conversation is shown as talking, which the checks would
+    /// report as a stuck call.
     fn site_sections(&self) -> String {
         let (name, device, keys) = (F::CHANNEL, agents_device(), self.far_end.account_keys());
         format!(
@@ -239,7 +239,7 @@ impl FarEnd for Chat {
             visitor.connect(api.base());
             Err("no reply".to_owned())
         });
-        // A duplicate would be among the missed messages.
+        // Reconnect to fetch any missed messages, which would include a duplicate reply.
         visitor.connect(nodes.survivor().base());
         self.replies.extend(visitor.texts("agent"));
     }

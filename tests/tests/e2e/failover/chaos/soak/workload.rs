@@ -20,13 +20,14 @@ pub trait Workload: Send {
 
     fn site_sections(&self) -> String;
 
-    /// Makes contact number `n`. A panic fails the test, but only at its end.
+    /// Runs the `n`th contact, such as a call, fax or conversation. A panic is caught, and fails the test at the end of
+    /// the run.
     fn contact(&mut self, n: usize, nodes: &Nodes);
 
-    /// Waits for work that outlasts its contact.
+    /// Waits for work that is still in progress after `contact` has returned.
     fn drain(&mut self, _nodes: &Nodes) {}
 
-    /// Compares the far end's record with the cluster's, and returns a summary.
+    /// Compares what the far end recorded with what the cluster stored, and returns a summary.
     fn verify(&mut self, stored: &Stored, audit: &mut Audit) -> String;
 }
 
@@ -37,7 +38,7 @@ impl Nodes {
         &self.0[usize::from(SURVIVOR) - 1]
     }
 
-    /// Tries the nodes in turn. The first one rotates with `n`.
+    /// Retries a request on each node in turn, starting at a node chosen by `n`.
     #[track_caller]
     pub fn retry<T>(&self, n: usize, mut request: impl FnMut(&Api) -> Result<T, String>) -> T {
         let (mut rotation, mut error) = (self.0.iter().cycle().skip(n), String::new());
@@ -71,7 +72,7 @@ impl Audit {
         }
     }
 
-    /// The documented failover limits apply only to work that was in flight at a kill.
+    /// Whether a node was killed during this time span. The documented failover losses are allowed only for such work.
     pub fn was_interrupted(&self, [start, end]: [Instant; 2]) -> bool {
         // Allows for failure detection, and for the commit of a result.
         let margin = Duration::from_secs(2);

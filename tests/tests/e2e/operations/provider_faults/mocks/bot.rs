@@ -1,4 +1,4 @@
-//! A voice bot. An item is delivered when the bot speaks to the callee.
+//! A mock voice bot. An item counts as delivered when the bot plays audio to the callee.
 
 use std::io::{self, BufReader};
 use std::net::TcpStream;

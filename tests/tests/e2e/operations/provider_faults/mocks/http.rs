@@ -1,4 +1,4 @@
-//! A webhook receiver, a messenger bridge, a speech-to-text engine, S3 and Twilio.
+//! Mock HTTP providers: a webhook receiver, a messenger bridge, a speech-to-text engine, S3 and Twilio.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -66,7 +66,7 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
     let protocol = cell.kind.protocol;
     let objects = || objects.lock().expect("lock not poisoned");
     let Some((item, id)) = identify(protocol, &request) else {
-        // Reads and pings need no quota, so their success proves nothing.
+        // Reads and pings consume no quota, so they succeed even while deliveries are throttled or over quota.
         return Some(match (cell.outage(), objects().get(&request.path)) {
             (Some(outage @ (Outage::ExpiredCredentials | Outage::InternalError)), _) => refusal(protocol, outage),
             (_, Some(object)) => Response::new(200, object.clone()),
@@ -114,12 +114,12 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
     })
 }
 
-/// The caller whose tone is in the form's WAV file.
+/// Identifies the caller by the tone in the uploaded WAV file.
 fn identify_caller(form: &[u8]) -> Option<String> {
     let wav = form.windows(4).position(|bytes| bytes == b"RIFF")?;
     let samples = form[wav + 44..].chunks_exact(2);
     let pcm: Vec<i16> = samples.map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
-    // Packet by packet, because jitter shifts the phase.
+    // Analyse each packet separately, because jitter shifts the tone's phase between packets.
     let packets_with =
         |hz: u32| pcm.chunks_exact(160).filter(|packet| tone::energy_ratio(packet, tone::RATE, hz) > 0.5).count();
     let (number, _) = (1..=ITEMS).map(caller).max_by_key(|(_, hz)| packets_with(*hz))?;

@@ -1,5 +1,5 @@
-//! A carrier whose callees answer immediately and hang up a second later. It injects no faults if the cell's provider
-//! is a bot.
+//! A mock SIP carrier whose callees answer immediately and hang up a second later. When the provider under test is a
+//! bot, the carrier injects no faults.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};

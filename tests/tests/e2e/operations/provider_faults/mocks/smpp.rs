@@ -1,4 +1,4 @@
-//! An SMSC without receipts.
+//! A mock SMSC that sends no delivery receipts.
 
 use std::io;
 use std::net::TcpStream;

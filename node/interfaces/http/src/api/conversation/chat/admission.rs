@@ -78,7 +78,8 @@ impl Client {
         self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown_chat(self.account.name()))
     }
 
-    /// Zero below level 3, where the site cannot disable uploads and files would pass through the log.
+    /// The maximum number of pictures per chat. It is zero below feature level 3, where the site configuration cannot
+    /// disable uploads and files would pass through the Raft log.
     pub(super) fn pictures_per_chat(&self) -> Result<usize, ApiError> {
         let count = self.spec()?.chat.pictures_per_chat;
         Ok(if self.context.state.read().has_level(3) { count } else { 0 })
@@ -122,7 +123,7 @@ fn host_ip(uri: &Uri) -> Option<IpAddr> {
     uri.host()?.trim_matches(['[', ']']).replace("localhost", "127.0.0.1").parse().ok()
 }
 
-/// True for the origin of `/chat` on any node.
+/// True if the request's origin is the `/chat` page that any of the nodes hosts.
 fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bool {
     let origin = header_uri(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::request_port(headers));
     origin.is_some_and(|origin| match host_ip(&origin) {
@@ -135,8 +136,8 @@ fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bo
     })
 }
 
-/// The node addresses, for a client that connects to one directly. A DNS name provides its own failover, so its
-/// visitors are not given internal addresses.
+/// The node addresses to fail over to, if the client connected directly to a node's IP address. Visitors who use a DNS
+/// name get failover from DNS, so internal addresses are not disclosed to them.
 pub(super) fn failover_nodes(context: &NodeContext, headers: &HeaderMap) -> Vec<IpAddr> {
     let nodes = pages::node_addresses(context);
     let host = header_uri(headers, header::HOST).as_ref().and_then(host_ip);

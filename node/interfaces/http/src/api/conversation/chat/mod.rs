@@ -43,7 +43,8 @@ pub(crate) fn routes() -> Router<ApiState> {
         .layer(middleware::map_response(cross_origin))
 }
 
-/// No response depends on cookies, and the widget must be able to read why its origin was refused.
+/// Allows any CORS origin. This is safe because no response depends on cookies, and the widget must be able to read the
+/// error when its origin is refused.
 async fn cross_origin(mut response: Response) -> Response {
     let headers = response.headers_mut();
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
@@ -68,7 +69,8 @@ async fn page(Bypass(context): Bypass, _configured: Client, request_headers: Hea
     (headers, include_str!("../../../../../../web/chat/page.html")).into_response()
 }
 
-/// Without an upgrade, this only reports whether a connection would be admitted.
+/// Opens the visitor's WebSocket. A request without a WebSocket upgrade only reports whether a connection would be
+/// admitted.
 async fn connect(
     client: Client,
     Extension(slot): Extension<ConnectionSlot>,
@@ -88,7 +90,8 @@ async fn connect(
         .max_frame_size(limits::CHAT_FRAME_BYTES)
         .max_message_size(limits::CHAT_FRAME_BYTES);
     Ok(upgrade.on_upgrade(move |stream| async move {
-        // Visitors have their own budget, so they cannot lock agents out.
+        // Release the API connection slot: visitors have a separate connection limit, so that they cannot lock agents
+        // out.
         slot.release();
         socket::serve(stream, client, nodes).await;
         drop(permit);
@@ -102,7 +105,7 @@ struct PictureQuery {
     file: String,
 }
 
-/// The bearer token is the visitor's secret.
+/// Uploads a picture. The visitor's secret is sent as the bearer token.
 async fn picture(
     client: Client,
     Query(query): Query<PictureQuery>,
@@ -143,7 +146,8 @@ impl AsRef<[u8]> for Download {
     }
 }
 
-/// The body is the visitor's secret, which a URL would leak into logs.
+/// Downloads an attachment. The visitor's secret is sent in the request body, because in the URL it would leak into
+/// logs.
 async fn attachment(
     client: Client,
     Query(query): Query<AttachmentQuery>,

@@ -23,7 +23,7 @@ pub(super) enum Hint {
     Page { url: String },
 }
 
-/// Every other frame. All requests are idempotent.
+/// Any visitor frame other than `Hello` or a `Hint`. All requests are idempotent.
 #[derive(Deserialize)]
 pub(super) struct Request {
     pub id: String,

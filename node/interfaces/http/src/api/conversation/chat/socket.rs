@@ -73,7 +73,7 @@ async fn event_loop(
             continue;
         }
         reporter.heartbeat(visitor.open_chat());
-        // Hints and control frames need no new status.
+        // Hints and control frames are handled in this inner loop, since they do not require a new status frame.
         loop {
             let frame = tokio::select! {
                 () = subscription.changed() => break,
@@ -113,7 +113,8 @@ async fn ping(socket: &mut WebSocket, last_received: Instant) -> Result<(), Disc
 }
 
 async fn respond(socket: &mut WebSocket, visitor: &Visitor, Request { id, action }: Request) -> Result<(), Disconnect> {
-    // A callback request retried and accepted hours later would surprise the visitor.
+    // Rate-limited callback requests are not retried: a callback that is accepted hours later would surprise the
+    // visitor.
     let may_retry = !matches!(action, Action::Callback { .. });
     let Err(error) = visitor.handle(&id, action).await else {
         return send(socket, &Frame::Ack { id }).await;

@@ -106,7 +106,8 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
         context.commit(&Command::TokenRevoke { token }).await?;
         wait_applied(&context, |state| !state.tokens.contains_key(&token)).await;
     }
-    // A tab with its own token must not log out the browser's user.
+    // Clear the cookie only if it belongs to this session: a tab that uses its own token must not log out the browser's
+    // cookie session.
     let owner = cookie::read(&headers, cookie::SESSION).and_then(|token| context.authenticate(token));
     let is_same_session = owner.is_none_or(|owner| owner.author == principal.author);
     let cleared = is_same_session.then(|| cookie::set(cookie::SESSION, "", 0, cookie::header_text(&headers, "origin")));

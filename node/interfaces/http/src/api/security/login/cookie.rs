@@ -9,7 +9,7 @@ use strowger_platform::operator_error::code;
 use strowger_service::error::ApiError;
 
 pub(super) const SESSION: &str = "strowger_session";
-/// A pending single sign-on.
+/// The cookie that holds a pending single sign-on attempt.
 pub(super) const SSO: &str = "strowger_sso";
 
 pub(super) fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {

@@ -1,5 +1,5 @@
-//! User administration. Administrators manage every user, client administrators their client's, and supervisors
-//! the agents in their scope.
+//! User administration. Administrators manage all users, client administrators manage their client's users, and
+//! supervisors manage the agents in their scope.
 
 use std::net::SocketAddr;
 
@@ -106,7 +106,8 @@ pub async fn set(
     let request = merge(view(&user, 0, reader.now()), edit);
     let mut new = validate(request, reader.tenant(), "")?;
     new.access.hash = user.access.hash;
-    // Dropping the queue instead could leave an empty, unrestricted scope.
+    // Reject a stale queue rather than dropping it: that could leave an empty queue list, which means unrestricted
+    // access.
     if inherits_queues
         && !new.access.queues.is_empty()
         && let Some(queue) = reader.stale_queue(&user)
