@@ -143,7 +143,7 @@ impl Client {
         matches!(response, Ok((200, _)))
     }
 
-    /// Reads a stored [`Request::target`].
+    /// Sends a GET to a path saved from [`Request::target`].
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
         self.request("GET", path, None::<&()>)
     }
@@ -167,7 +167,7 @@ impl Client {
         self.request(request.method(), request.target(), Some(body))
     }
 
-    /// Sends a command under a new id.
+    /// Sends a command with a newly generated ID.
     ///
     /// # Errors
     /// Any [`Failure`] of a request.
@@ -176,7 +176,7 @@ impl Client {
         self.send(ops::command().json(), &strowger_api::Command { id, action })
     }
 
-    /// As [`Client::call`], and also returns the JSON, to print it with the fields that `R` lacks.
+    /// Like [`Client::call`], but also returns the raw JSON, so that fields missing from `R` can still be printed.
     pub fn call_with_json<R: DeserializeOwned>(&self, request: Request<R>) -> Result<(R, Value), Failure> {
         let json = self.call(request.json())?;
         Ok((self.decode(&json)?, json))
@@ -246,7 +246,7 @@ impl Client {
         self.request(request.method(), request.target(), Some(&RawFile(file)))
     }
 
-    /// Sends a stored request. GET and DELETE ignore the body.
+    /// Sends a request given its method and path. GET and DELETE ignore the body.
     pub fn request<T: DeserializeOwned>(
         &self,
         method: &str,
@@ -389,8 +389,8 @@ fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
     Ok(ureq::Agent::with_parts(config, connector, resolver))
 }
 
-/// Wraps a connector and tags its errors, which prove that nothing was sent. The error kind alone does not: a host can
-/// also become unreachable after the request was executed.
+/// Wraps a connector and tags its errors as connect errors, which guarantee that the request was never sent. The I/O
+/// error kind alone cannot show this: a host can also become unreachable after executing the request.
 #[derive(Debug)]
 struct TaggingConnector<C>(C);
 
@@ -478,7 +478,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segments_are_escaped() {
+    fn url_path_and_query_are_percent_encoded() {
         let request = ops::customer_show("../a b/東_1").params(&[("after", Some("a&b".to_owned())), ("limit", None)]);
         assert_eq!(request.param("limit", 5).target(), "/v1/customers/..%2Fa%20b%2F%E6%9D%B1_1?after=a%26b&limit=5");
     }

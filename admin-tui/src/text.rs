@@ -86,12 +86,12 @@ pub fn fit_middle(text: &str, columns: usize, tail: usize) -> String {
     if width(text) <= columns {
         return fit(text, columns);
     }
-    let (start, end) = ends(text, columns, tail);
+    let (start, end) = truncation_parts(text, columns, tail);
     fit(&format!("{start}…{end}"), columns)
 }
 
 /// The parts of an overlong text that [`fit_middle`] keeps.
-pub fn ends(text: &str, columns: usize, tail: usize) -> (&str, &str) {
+pub fn truncation_parts(text: &str, columns: usize, tail: usize) -> (&str, &str) {
     fn bytes_within(chars: impl Iterator<Item = char>, columns: usize) -> usize {
         let sizes = chars.scan(0, |used, c| {
             *used += c.width().unwrap_or(0);
@@ -107,7 +107,8 @@ pub fn ends(text: &str, columns: usize, tail: usize) -> (&str, &str) {
 /// A case-insensitive sort key that orders numbers by value: `a2` before `a10`.
 pub fn natural_key(text: &str) -> Vec<u8> {
     let text = text.to_lowercase();
-    // Generated IDs such as `call_00019A2` are zero-padded, and their letters are digits.
+    // Generated IDs such as `call_00019A2` are zero-padded and use letters as digits, so they already sort correctly as
+    // plain text.
     if text.contains("_000") {
         return text.into_bytes();
     }
@@ -173,11 +174,12 @@ pub fn format_percent(permille: u64) -> String {
 }
 
 /// Converts an RFC 3339 time to milliseconds since 1970; `None` if it is malformed.
-pub fn instant_ms(time: &str) -> Option<i64> {
+pub fn parse_timestamp_ms(time: &str) -> Option<i64> {
     time.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
 }
 
-/// Formats an RFC 3339 time for tables, with a space and no fraction. The output of [`local`] passes through unchanged.
+/// Formats an RFC 3339 time for tables, with a space and no fraction. A time that is already formatted in a local zone
+/// passes through unchanged.
 pub fn format_timestamp(time: &str) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if time.ends_with('Z') => t.strftime("%Y-%m-%d %H:%M:%SZ").to_string(),
@@ -186,7 +188,7 @@ pub fn format_timestamp(time: &str) -> String {
 }
 
 /// Formats an RFC 3339 time in a time zone, with its UTC offset.
-pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
+pub fn format_local_time(time: &str, zone: &jiff::tz::TimeZone) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if *zone != jiff::tz::TimeZone::UTC => {
             let local = t.to_zoned(zone.clone());
@@ -197,7 +199,7 @@ pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
 }
 
 /// Parses a duration such as `90s`, `30m`, `2h` or `1d` into seconds.
-pub fn duration_s(text: &str) -> Result<u64, String> {
+pub fn parse_duration_s(text: &str) -> Result<u64, String> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
     let found = units.into_iter().find_map(|(unit, seconds)| {
         let number = text.strip_suffix(unit)?.parse::<u64>().ok()?;
@@ -246,7 +248,7 @@ mod tests {
             ("99999999999999999d", None),
         ];
         for (text, seconds) in table {
-            assert_eq!(duration_s(text).ok(), seconds, "{text}");
+            assert_eq!(parse_duration_s(text).ok(), seconds, "{text}");
         }
     }
 
@@ -293,7 +295,7 @@ mod tests {
             ("Asia/Kolkata", "2026-11-22 07:08:35+05:30"),
             ("UTC", "2026-11-22 01:38:35Z"),
         ] {
-            let formatted = local("2026-11-22T01:38:35.123Z", &zone(name));
+            let formatted = format_local_time("2026-11-22T01:38:35.123Z", &zone(name));
             assert_eq!((formatted.as_str(), format_timestamp(&formatted).as_str()), (expected, expected));
         }
         let time = "2026-11-22T01:38:35.123Z";
@@ -304,6 +306,6 @@ mod tests {
         assert_eq!(format_percent(1_000), "100%");
         assert_eq!(format_percent(4), "0.4%");
         assert_eq!(format_timestamp("soon"), "soon");
-        assert_eq!(instant_ms("1970-01-01T00:00:01.5Z"), Some(1_500));
+        assert_eq!(parse_timestamp_ms("1970-01-01T00:00:01.5Z"), Some(1_500));
     }
 }

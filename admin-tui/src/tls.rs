@@ -22,7 +22,7 @@ use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
 
-/// Settings that trust only the nodes of the cluster with the CA certificates `roots`.
+/// Builds a TLS configuration that trusts only node certificates signed by one of the cluster's CAs in `roots`.
 pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, rustls::Error> {
     let mut store = RootCertStore::empty();
     for root in roots {
@@ -39,8 +39,8 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
     Ok(Arc::new(config))
 }
 
-/// Nodes renew their certificates long before expiry, so a validity error indicates clock skew. The error shows both
-/// times.
+/// Reports an expired or not yet valid certificate as clock skew, showing the local time and the validity limit. Nodes
+/// renew their certificates long before expiry, so a wrong clock is the likely cause.
 fn explain_clock_skew(error: rustls::Error) -> rustls::Error {
     let (now, preposition, limit) = match &error {
         rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { time, not_after }) => {
@@ -245,12 +245,12 @@ mod tests {
     }
 
     /// A mock TLS node that responds to every request with an empty list.
-    fn node(authority: &Authority) -> String {
-        node_until(authority, 4_000)
+    fn start_mock_node(authority: &Authority) -> String {
+        start_mock_node_expiring_in(authority, 4_000)
     }
 
-    /// Like [`node`], with a certificate that expires at the start of `year`.
-    fn node_until(authority: &Authority, year: i32) -> String {
+    /// Starts a mock TLS node whose certificate expires at the start of `year`.
+    fn start_mock_node_expiring_in(authority: &Authority, year: i32) -> String {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(vec!["n1.0a.strowger".to_owned()]).expect("a name");
         params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
@@ -294,7 +294,7 @@ mod tests {
     fn a_node_of_the_cluster_is_trusted_at_any_address() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
-        let access = access(dir.path(), &authority.pem, &node(&authority));
+        let access = access(dir.path(), &authority.pem, &start_mock_node(&authority));
         let client = Client::new(access, limits::RESPONSE_TIMEOUT).expect("a client");
         assert_eq!(client.get::<Vec<u8>>("/v1/agents"), Ok(Vec::new()));
     }
@@ -303,7 +303,7 @@ mod tests {
     fn expired_certificate_reports_clock_skew() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
-        let access = access(dir.path(), &authority.pem, &node_until(&authority, 2_020));
+        let access = access(dir.path(), &authority.pem, &start_mock_node_expiring_in(&authority, 2_020));
         let client = Client::new(access, limits::RESPONSE_TIMEOUT).expect("a client");
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("expired certificate");
         let refused = refused.to_string();
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn node_presents_the_ca_of_its_cluster() {
         let authority = authority();
-        let endpoint = Endpoint::parse(&node(&authority)).expect("a valid URL");
+        let endpoint = Endpoint::parse(&start_mock_node(&authority)).expect("a valid URL");
         assert_eq!(fetch_ca(&endpoint), Ok(authority.der));
         let unreachable = Endpoint::parse("https://127.0.0.1:9").expect("a valid URL");
         let refused = fetch_ca(&unreachable).expect_err("nothing is listening");
@@ -324,7 +324,7 @@ mod tests {
     #[test]
     fn node_of_another_cluster_is_rejected() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let url = node(&authority());
+        let url = start_mock_node(&authority());
         let access = access(dir.path(), &authority().pem, &url);
         let client = Client::new(access.clone(), limits::RESPONSE_TIMEOUT).expect("a client");
         let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("not trusted");

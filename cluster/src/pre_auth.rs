@@ -1,8 +1,8 @@
 //! Limits unauthenticated connections.
 //!
-//! Any host can connect to the cluster port and stay idle. When all slots are in use, a new connection still gets one,
-//! by evicting the oldest connection of the source with the most. Members and joining nodes authenticate within a round
-//! trip, so a connection flood cannot lock them out.
+//! Any host can connect to the cluster port and stay idle. When all slots are in use, a new connection evicts the
+//! oldest connection from the IP address that holds the most slots. Members and joining nodes authenticate within a
+//! round trip, so a connection flood cannot lock them out.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -60,7 +60,7 @@ fn eviction_victim(connections: &VecDeque<PendingConnection>) -> Option<usize> {
 }
 
 impl PreAuthSlot {
-    /// Runs `future`; `None` if the slot is evicted first.
+    /// Runs `future` to completion. Returns `None` if the slot is evicted first.
     pub async fn run_until_evicted<T>(&self, future: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             output = future => Some(output),
@@ -84,7 +84,7 @@ impl Drop for PreAuthSlot {
 mod tests {
     use super::*;
 
-    fn from(host: u8) -> IpAddr {
+    fn source_ip(host: u8) -> IpAddr {
         IpAddr::from([192, 0, 2, host])
     }
 
@@ -95,16 +95,16 @@ mod tests {
     #[test]
     fn evicts_oldest_connection_of_the_busiest_source() {
         let limiter = PreAuthLimiter::new(4);
-        let member = limiter.acquire(from(1));
-        let flood: Vec<PreAuthSlot> = (0..3).map(|_| limiter.acquire(from(9))).collect();
-        let other = limiter.acquire(from(2));
+        let member = limiter.acquire(source_ip(1));
+        let flood: Vec<PreAuthSlot> = (0..3).map(|_| limiter.acquire(source_ip(9))).collect();
+        let other = limiter.acquire(source_ip(2));
         let active: Vec<bool> = flood.iter().map(is_active).collect();
         assert_eq!(active, [false, true, true]);
-        let newest = limiter.acquire(from(9));
+        let newest = limiter.acquire(source_ip(9));
         assert!(is_active(&member) && is_active(&other) && is_active(&newest));
         assert_eq!(limiter.connections.lock().len(), 4);
         drop(member);
-        let free = limiter.acquire(from(3));
+        let free = limiter.acquire(source_ip(3));
         assert!(is_active(&flood[2]) && is_active(&free), "a free slot is reused");
         drop((flood, other, newest, free));
         assert_eq!(limiter.connections.lock().len(), 0);

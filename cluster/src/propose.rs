@@ -1,12 +1,13 @@
 //! The proposal path, from a command on any node to its committed reply.
 //!
-//! The batcher collects queued proposals: into log entries on the leader, and into one request to the leader on other
-//! nodes. The cost of an entry is largely independent of its size, so the next one usually starts when the previous one
-//! completes, and contains everything proposed meanwhile. While the leader's CPUs are saturated, it also delays entries
-//! to enlarge them (`Pacer`). Urgent proposals never wait. Proposers stay on their own runtimes.
+//! The batcher groups queued proposals into a log entry on the leader, or into one forwarding request on a follower.
+//! The cost of an entry is largely independent of its size, so the next entry usually starts when the previous one
+//! completes, and contains everything proposed meanwhile. While the leader's CPUs are saturated, the batcher also
+//! delays entries to build larger batches (see `Pacer`). Urgent proposals never wait. Each proposer awaits its result
+//! on its own Tokio runtime.
 //!
-//! A proposal is retried with the same request ID until its deadline. The result is `NoQuorum` only if no attempt can
-//! have been appended.
+//! A proposal is retried with the same request ID until its deadline. The result is `NoQuorum` only if it is certain
+//! that no attempt was appended to the log.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -150,7 +151,8 @@ impl Core {
         let request = proposal.request;
         let started = Instant::now();
         let mut maybe_appended = false;
-        // The command may be based on incomplete rows.
+        // While this node's rows are unavailable, the command may have been computed from incomplete data, so it must
+        // not be proposed.
         if self.availability.read_guard().is_cancelled() {
             tokio::time::sleep_until(until).await;
             return (Outcome::NoQuorum, 0);
@@ -250,7 +252,8 @@ pub async fn run_batcher(core: Arc<Core>) {
     let mut cpu = CpuLoad::default();
     let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
-        // No entry can start before the pacing deadline, so a proposal need not wake this thread.
+        // No entry can start before the pacing deadline, so wait for it first instead of waking this thread for a new
+        // proposal.
         let early_deadline = pacer.next_start(started).filter(|_| pacer.is_busy(started) && is_throttled());
         if let Some(until) = early_deadline {
             queue.wait_for_batch(until).await;
@@ -295,7 +298,7 @@ impl Drop for CloseGuard<'_> {
 #[derive(Default)]
 struct Pacer {
     starts: VecDeque<Instant>,
-    /// Consecutive entries whose delay gained no second proposal.
+    /// The number of consecutive entries that were delayed but still held only one proposal.
     misses: u32,
 }
 
@@ -306,16 +309,16 @@ impl Pacer {
             return None;
         }
         let last = *self.starts.back()?;
-        let until = last + limits::PACING_GAP_MAX * self.recent(now) / limits::PACING_ENTRIES;
+        let until = last + limits::PACING_GAP_MAX * self.recent_entry_count(now) / limits::PACING_ENTRIES;
         (until > now).then_some(until)
     }
 
-    /// Whether the entry rate is so high that the next proposal is expected before its entry may start.
+    /// Whether the entry rate is so high that the next proposal will probably arrive before the pacing deadline.
     fn is_busy(&self, now: Instant) -> bool {
-        2 * self.recent(now) > limits::PACING_ENTRIES
+        2 * self.recent_entry_count(now) > limits::PACING_ENTRIES
     }
 
-    fn recent(&self, now: Instant) -> u32 {
+    fn recent_entry_count(&self, now: Instant) -> u32 {
         let is_recent = |started: &&Instant| now.duration_since(**started) < limits::PACING_WINDOW;
         self.starts.iter().filter(is_recent).map(|_| 1_u32).sum()
     }
@@ -339,7 +342,8 @@ fn batch_delay(core: &Core) -> Duration {
     if core.leader() == Some(core.node) { limits::ENTRY_BATCH_DELAY } else { limits::FORWARD_BATCH_DELAY }
 }
 
-/// Waits for all in-flight entries to complete or, from `until` on, for any free pipeline slot.
+/// Acquires a pipeline slot. Before `until`, it waits for all in-flight entries to complete; after that, any free slot
+/// will do.
 async fn acquire_slot(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
     let all = u32::try_from(limits::ENTRIES_IN_FLIGHT_MAX).expect("a small constant");
     let drained = slots.clone().acquire_many_owned(all);
@@ -356,15 +360,15 @@ async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemap
     // A leader without a recent quorum could only append entries with an uncertain outcome, and one with an
     // unsynchronised clock would stamp them wrongly.
     let Some(leader) = leader.filter(|_| !is_leader || core.can_lead() && core.clock.is_synced()) else {
-        // They are never marked as sent, so a proposer that times out now still gets a definite result.
+        // These proposals are never marked as sent, so a proposer that times out now still gets a definite result.
         let refuse = |pending: PendingProposal| (pending.waiter, ProposalResult::NotAppended);
         return deliver(batch.into_iter().map(refuse).collect());
     };
     let mut sent = Vec::with_capacity(batch.len());
     let mut priority = ProposalPriority::Deferred;
     for pending in batch {
-        // This races with the proposer's timeout. A proposer that won has reported `NotAppended`, so its command must
-        // not be sent.
+        // This races with the proposer's timeout. If the timeout came first, the proposer has reported `NotAppended`,
+        // so its command must not be sent.
         let claimed = pending.state.compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
         if claimed.is_err() {
             continue;

@@ -53,7 +53,7 @@ fn call_lifecycle(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
     world.log.split_off(from)
 }
 
-fn row_bytes() {
+fn report_row_sizes() {
     let mut world = contact_centre(5);
     world.invite_at(1, "1001", "4009");
     let call = world.arrived[0];
@@ -65,10 +65,10 @@ fn row_bytes() {
     println!("CdrRow:            {:>5} bytes", encode_row(&world.cdr(call)).len());
 }
 
-/// Measures an assignment with many agents and queues: an arrival that is offered immediately, and the end of the call,
-/// one log entry each, while `waiting` callers cannot be served. The time must not grow with unrelated callers and
-/// agents.
-fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
+/// Measures the cost of an assignment with many agents and queues, while `waiting` other callers are queued and cannot
+/// be served. Each round applies two log entries: an arrival that is offered immediately, and the end of that call. The
+/// time must not grow with the number of unrelated callers and agents.
+fn measure_assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     let mut site = site::site();
     let device = |n: u32| format!("sip:a{n}@127.0.0.91");
     let name = |n: u32| format!("q{}", n % queues);
@@ -126,11 +126,11 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
         world.observe(call, hangups);
         elapsed[1] += started.elapsed();
     }
-    let [offered, freed] = elapsed.map(|total| total.as_secs_f64() * 1e6 / f64::from(rounds));
+    let [offered_us, ended_us] = elapsed.map(|total| total.as_secs_f64() * 1e6 / f64::from(rounds));
     println!(
-        "{agents} agents x {queues} queues, {waiting} wait: arrival and offer {offered:.0} us, \
-         end {freed:.0} us, {:.0} assignments/s",
-        1e6 / (offered + freed),
+        "{agents} agents x {queues} queues, {waiting} wait: arrival and offer {offered_us:.0} us, \
+         end {ended_us:.0} us, {:.0} assignments/s",
+        1e6 / (offered_us + ended_us),
     );
     let agent = world.state(|state| state.agents.values().next().map(encode_row));
     println!("AgentRow: {:>5} bytes", agent.map_or(0, |row| row.len()));
@@ -141,12 +141,12 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
 }
 
 fn bench_apply(bench: &mut Criterion) {
-    row_bytes();
-    assignments(50, 5, 0, 2_000);
-    assignments(500, 50, 0, 2_000);
+    report_row_sizes();
+    measure_assignments(50, 5, 0, 2_000);
+    measure_assignments(500, 50, 0, 2_000);
     // Scale from a tenth of the largest contact centre to its full size.
     for size in [1_000, 3_000, 10_000] {
-        assignments(size, 50, size, 2_000);
+        measure_assignments(size, 50, size, 2_000);
     }
     for agents in [5, 50] {
         let mut world = contact_centre(agents);

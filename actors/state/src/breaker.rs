@@ -17,11 +17,13 @@ impl State {
         })
     }
 
-    /// The dial hold caused by an outage of a bot in a campaign's flows, unless a trial call is due.
+    /// Holds a campaign's dialling while the circuit breaker of a bot in its flows is open. Returns `None` if the
+    /// breaker is half-open and needs a trial call.
     pub fn bot_hold(&self, site: &Site, content: &ContentSpec) -> Option<DialHold> {
         self.breakers.values().find_map(|row| {
             let open = row.open.as_ref()?;
-            let is_held = guards(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
+            let is_held =
+                is_campaign_bot_breaker(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
             is_held.then(|| DialHold {
                 provider: row.provider.clone(),
                 cause: HoldCause::Open(open.reason.clone()),
@@ -30,7 +32,7 @@ impl State {
         })
     }
 
-    /// True while a call that began after the last failed one may still test the bot.
+    /// True if a trial call is in progress: an unanswered call that began after the last failure and may reach the bot.
     fn has_trial_call(&self, row: &BreakerRow) -> bool {
         self.calls.values().any(|call| {
             row.outage_leg.is_none_or(|leg| call.id.index() > leg.index())
@@ -42,13 +44,13 @@ impl State {
     pub fn may_reach_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
         let task = call.task.as_ref().filter(|_| !call.is_over());
         task.zip(self.site(&call.tenant)).is_some_and(|(task, site)| {
-            site.campaign(&task.campaign).is_some_and(|spec| guards(row, site, &spec.content))
+            site.campaign(&task.campaign).is_some_and(|spec| is_campaign_bot_breaker(row, site, &spec.content))
         })
     }
 }
 
 /// True for the breaker of a bot that a campaign's flows lead to.
-fn guards(row: &BreakerRow, site: &Site, content: &ContentSpec) -> bool {
+fn is_campaign_bot_breaker(row: &BreakerRow, site: &Site, content: &ContentSpec) -> bool {
     row.tenant == site.tenant && matches!(&row.provider, CallProvider::Bot(name) if site.leads_to_bot(content, name))
 }
 

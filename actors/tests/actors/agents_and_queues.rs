@@ -1,4 +1,5 @@
-//! Agent and queue actors on virtual time, between a real state machine and scripted effects.
+//! Tests the agent and queue actors on virtual time, with a real state machine and fake side effects that the test
+//! controls.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -34,7 +35,7 @@ use crate::call::fake_legs::FakeLegs;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// One node. The test responds to each probe; dropping the responder makes the effect panic.
+/// A fake node. Each OPTIONS probe hands the test a responder, and panics if the test drops it without responding.
 struct Node {
     world: Mutex<World>,
     wakes: WakeHub,
@@ -152,7 +153,7 @@ async fn failed_phone_is_probed_immediately_on_registration() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn timeout_from_before_a_registration_does_not_count() {
+async fn probe_sent_before_reregistration_does_not_count_as_failure() {
     let mut fixture = Fixture::start().await;
     let outdated = fixture.probe().await;
     fixture.node.change(|world| world.register("1001", "desk", 3_600));

@@ -1,5 +1,5 @@
-//! The call actor, against a real state machine and fake legs: which requests the legs get, in which order, and after
-//! which commit.
+//! Tests the call actor against a real state machine and fake legs. They check which requests the actor sends to the
+//! legs, in which order, and which commits it waits for first.
 
 mod admission;
 mod agent_hangup;
@@ -130,7 +130,7 @@ impl Fixture {
         strowger_model::command::codec::decode_reply(&reply).expect("decodable reply")
     }
 
-    /// A call from extension 1001, with an actor.
+    /// Commits the arrival of a call from extension 1001, and starts its actor.
     async fn call(&self, to: &str) -> (CallId, LegId) {
         let (call, leg) = self.arrive(to);
         let permit = self.limiter.try_acquire().expect("a free permit");
@@ -138,7 +138,7 @@ impl Fixture {
         (call, leg)
     }
 
-    /// A call from extension 1001.
+    /// Commits the arrival of a call from extension 1001, without starting an actor.
     fn arrive(&self, to: &str) -> (CallId, LegId) {
         self.arrive_from(Caller::from_extension(Extension::from("1001")), to)
     }
@@ -187,7 +187,7 @@ impl Fixture {
         });
     }
 
-    /// A queued caller to whom the greeting is playing, while Eve's phone rings.
+    /// Sets up a queued call in which the caller hears the greeting while agent Eve's phone rings.
     async fn queued(&mut self) -> (CallId, LegId, LegId) {
         self.sign_in("eve");
         let (call, caller) = self.call("4008").await;
@@ -200,7 +200,7 @@ impl Fixture {
         (call, caller, far)
     }
 
-    /// A caller bridged to a fixed device.
+    /// Sets up a call that is bridged to a statically configured device.
     async fn bridged(&mut self) -> (CallId, LegId, LegId) {
         let (call, caller) = self.call("1090").await;
         let far = self.far_leg(call);
@@ -438,7 +438,8 @@ async fn legs_of_call_lost_with_node_are_dropped_silently() {
     fixture.expect(&[&format!("invite {}", far.n())]).await;
     fixture.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
     fixture.call_registry.wake(&Wake::Call(call));
-    // The holder of the address signals for these legs: a message from here could contradict it.
+    // The new holder of the service address now handles SIP for these legs. A message from this node could contradict
+    // it.
     let discarded = [caller, far].map(|leg| format!("forget {}", leg.n()));
     fixture.expect(&discarded.each_ref().map(String::as_str)).await;
     let orphans: Vec<LegId> = fixture.cluster.state().read().orphaned_legs.keys().copied().collect();
@@ -480,7 +481,7 @@ async fn unadmitted_call_fails_without_ringing() {
 }
 
 #[tokio::test]
-async fn bridge_under_new_epoch_is_dropped_silently_and_resumed() {
+async fn bridged_legs_are_discarded_and_resumed_after_epoch_change() {
     let mut fixture = Fixture::new().await;
     let (call, caller, far) = fixture.bridged().await;
     let (c, f) = (caller.n(), far.n());
@@ -501,7 +502,7 @@ async fn bridge_under_new_epoch_is_dropped_silently_and_resumed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unannounced_incarnation_resumes_no_older_call() {
+async fn restarted_node_resumes_no_call_until_its_node_up_commits() {
     let mut fixture = Fixture::new().await;
     let (call, caller) = fixture.arrive("1090");
     fixture.restart_node(call);
@@ -515,7 +516,8 @@ async fn unannounced_incarnation_resumes_no_older_call() {
     let mut wakes = WakeHub::default();
     tokio::spawn(dispatcher.clone().dispatch(wakes.clone()));
     tokio::spawn(dispatcher.sweep());
-    // Entries still to come may give the second incarnation's calls to another node.
+    // The node is in its third incarnation, but has applied only the second's `NodeUp`. Log entries that it has not
+    // applied yet may reassign the call to another node.
     wakes.wake(vec![Wake::Call(call)]);
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert!(!fixture.call_registry.contains(call), "sweeps skip the call");
@@ -625,7 +627,7 @@ async fn agent_whisper_plays_before_the_bridge() {
         let whisper_end = if skips_by_dtmf { LegEvent::Dtmf(digit) } else { LegEvent::Played(Audio::Whisper(blob)) };
         fixture.event(call, far, whisper_end);
         fixture.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;
-        // The bridge does not wait for its commit.
+        // The actor bridges the legs before it commits the end of the whisper, so wait for that commit.
         while fixture.commits() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }

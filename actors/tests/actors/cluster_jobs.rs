@@ -59,7 +59,7 @@ impl Proposer for FakeProposer {
     }
 }
 
-/// A leader in its second incarnation, which sees every other node as expired.
+/// A fake membership for a leader in its second incarnation. It reports the lease of every other node as expired.
 struct SoleSurvivorLeader {
     expired_incarnation: u64,
     up_to_date: AtomicBool,
@@ -114,7 +114,7 @@ fn cluster_jobs_with(log: &Arc<Log>, cluster: Arc<SoleSurvivorLeader>) -> Cluste
 }
 
 #[tokio::test]
-async fn a_command_of_an_inactive_level_never_reaches_the_log() {
+async fn command_above_active_feature_level_never_reaches_the_log() {
     let log = log();
     log.node_up(1, 1);
     let jobs = cluster_jobs(&log, 0);
@@ -144,7 +144,7 @@ async fn leader_declares_no_node_down_before_announcing_itself() {
 }
 
 #[tokio::test]
-async fn expiry_of_an_unannounced_incarnation_ends_the_previous_one() {
+async fn node_is_declared_down_when_a_newer_incarnation_expires() {
     let log = log();
     log.node_up(1, 2);
     log.node_up(2, 7);

@@ -1,5 +1,5 @@
-//! The agent TUI's state machine: messages in, effects out. It uses no terminal, socket or clock, so tests can drive
-//! all of it. Times are Unix milliseconds.
+//! The agent TUI's state machine, which turns messages into effects. It uses no terminal, socket or clock, so tests can
+//! drive all of it. Times are Unix milliseconds.
 
 mod case;
 mod customer;
@@ -24,7 +24,7 @@ use super::wrap_up::{self, WrapUpEditor};
 use crate::error::Failure;
 use crate::text;
 
-/// The desk is polled at least this often, since queues change without an event for the agent.
+/// The desk is polled at least this often, because queue statistics change without an event being sent to the agent.
 const POLL_INTERVAL_MS: i64 = 2_000;
 /// The connection is shown as lost once a poll response is this late.
 const OFFLINE_AFTER_MS: i64 = 1_500;
@@ -36,15 +36,16 @@ const RETRY_DELAY_MS: i64 = 3_000;
 const NOTICE_MS: i64 = 8_000;
 /// A shortcut pressed this soon after typed text may be part of the text.
 const TYPING_MS: i64 = 1_000;
-/// A repeat of such a key within this time may also be text, as in "add".
+/// A suppressed shortcut is confirmed by a second press only after this delay. A faster repeat may still be text, such
+/// as the "dd" in "add".
 const DOUBLE_PRESS_MIN_MS: i64 = 300;
 /// How long a supervisor's message is shown unless dismissed.
 const MESSAGE_MS: u64 = 600_000;
-/// A message that has been shown this long is dismissed by the next call.
+/// A supervisor's message that has been shown this long is dismissed when the next call rings.
 const MESSAGE_SEEN_MS: i64 = 30_000;
 /// Wrap-up time added per key press.
 const WRAP_UP_EXTENSION_MS: u64 = 60_000;
-/// Maximum characters in a note. This many always fit into the 2,000 bytes that are stored.
+/// Maximum characters in a note. Even at four bytes per character, this fits the server's limit of 2,000 bytes.
 const NOTE_CHARS_MAX: usize = 500;
 const NUMBER_CHARS_MAX: usize = 32;
 const QUERY_CHARS_MAX: usize = 100;
@@ -141,7 +142,7 @@ pub struct App {
     pub script_progress: ScriptProgress,
     /// The last FAQ search results, until they are closed.
     pub faq_results: Option<Vec<Faq>>,
-    /// The call's case, follow-up call and field answer.
+    /// The call's draft case, follow-up call and customer field input.
     pub editor: WrapUpEditor,
     /// The agent's own cases.
     pub cases: Cases,
@@ -273,13 +274,13 @@ impl App {
 
     /// Milliseconds since a server timestamp.
     pub fn since(&self, timestamp: &str, now: i64) -> u64 {
-        let started = text::instant_ms(timestamp).unwrap_or(now);
+        let started = text::parse_timestamp_ms(timestamp).unwrap_or(now);
         u64::try_from(now + self.clock_offset_ms - started).unwrap_or(0)
     }
 
     /// Milliseconds until a server timestamp.
     pub fn until(&self, timestamp: &str, now: i64) -> u64 {
-        let end = text::instant_ms(timestamp).unwrap_or(now);
+        let end = text::parse_timestamp_ms(timestamp).unwrap_or(now);
         u64::try_from(end - now - self.clock_offset_ms).unwrap_or(0)
     }
 
@@ -334,7 +335,7 @@ impl App {
             self.show_notice(notice, false, now);
         }
         self.node = Some(node);
-        self.clock_offset_ms = text::instant_ms(&desk.at).map_or(0, |at| at - now);
+        self.clock_offset_ms = text::parse_timestamp_ms(&desk.at).map_or(0, |at| at - now);
         if desk.timezone != self.desk.timezone {
             // The local time zone applies until the server reports the site's.
             let zone = TimeZone::get(&desk.timezone);
@@ -352,7 +353,7 @@ impl App {
             }
             if stage == DeskStage::Ringing {
                 self.interrupt_lead(now);
-                self.yield_to_ringing();
+                self.close_input_for_ringing();
                 self.faq_results = None;
             }
         }
@@ -389,7 +390,8 @@ impl App {
             "refused" => Text::FailureNotPermitted,
             _ => Text::FailureOther,
         });
-        // During a connected call, the party dialled is not the one in the screen pop.
+        // Name the party only if the failed call is the one on screen. During a connected call, the dialled party is
+        // not the customer in the screen pop.
         let outbound = self.desk.call.as_ref();
         let outbound = outbound.filter(|call| call.id == unanswered.call && call.direction == "out");
         let stage = DeskStage::from_desk(&self.desk);
@@ -419,7 +421,8 @@ impl App {
             self.editor.on_response(action, outcome.is_ok(), is_unreachable, now);
             self.on_script_response(action, outcome.is_ok(), is_unreachable, now);
         }
-        // A rejected note is not retried once its call is over. During the call, the server may still accept it.
+        // A rejected note is retried only while its call is still current, since the server may accept it later in the
+        // call.
         let status = error.and_then(Failure::status);
         let call = self.desk.call.as_ref();
         let is_over = call.is_none_or(|call| call.id != self.note.call);

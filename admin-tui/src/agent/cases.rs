@@ -23,12 +23,12 @@ pub struct Cases {
 pub fn due_at(case: &Case) -> Option<&str> {
     let dates = [&case.call_back_at, &case.step_due_at, &case.due_at];
     let dates = dates.into_iter().flatten().map(|date| date.as_str());
-    dates.min_by_key(|date| text::instant_ms(date).unwrap_or(i64::MAX))
+    dates.min_by_key(|date| text::parse_timestamp_ms(date).unwrap_or(i64::MAX))
 }
 
 pub fn is_overdue(case: &Case, at: &str) -> bool {
-    let now = text::instant_ms(at).unwrap_or(i64::MIN);
-    let due = due_at(case).and_then(text::instant_ms);
+    let now = text::parse_timestamp_ms(at).unwrap_or(i64::MIN);
+    let due = due_at(case).and_then(text::parse_timestamp_ms);
     case.overdue || due.is_some_and(|due| due < now)
 }
 
@@ -46,7 +46,7 @@ impl Cases {
         {
             desk.cases.push(selected.clone());
         }
-        let due_ms = |case: &Case| due_at(case).and_then(text::instant_ms).unwrap_or(i64::MAX);
+        let due_ms = |case: &Case| due_at(case).and_then(text::parse_timestamp_ms).unwrap_or(i64::MAX);
         desk.cases.sort_by_key(due_ms);
     }
 

@@ -1,5 +1,5 @@
-//! Wrap-up data other than the note: the case, the follow-up call, and the answer for a missing customer field. All of
-//! it is autosaved while typing, and kept locally until the server has stored it.
+//! Wrap-up data other than the note: the case, the follow-up call, and the value entered for a missing customer field.
+//! All of it is autosaved while typing, and kept locally until the server has stored it.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -51,7 +51,8 @@ pub struct WrapUpEditor {
     pub products: Vec<DeskProduct>,
     /// When to autosave the case and follow-up call; `None` once sent.
     due: Option<i64>,
-    /// When the server acknowledged the last save; `i64::MAX` until it has. A desk requested before then may be stale.
+    /// When the server acknowledged the last save; `i64::MAX` until it has. A desk response requested before that time
+    /// may contain an outdated draft.
     acked_at: i64,
 }
 
@@ -250,7 +251,7 @@ impl WrapUpEditor {
         self.due = Some(now);
     }
 
-    /// True if the outcome closes the case as well.
+    /// True if submitting the outcome also closes the case.
     pub fn closes_case(&self) -> bool {
         let case = self.case.as_ref();
         case.is_some_and(|case| case.state.as_deref() == Some("closed"))
@@ -313,7 +314,7 @@ pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest
 
 /// Preset follow-up times in the API's format. The last option is entered manually.
 pub fn follow_up_times(desk: &Desk, zone: &TimeZone) -> [(Text, Option<String>); 5] {
-    let now = text::instant_ms(&desk.at).unwrap_or_default();
+    let now = text::parse_timestamp_ms(&desk.at).unwrap_or_default();
     let at = |ms: i64| Timestamp::from_millisecond(now + ms).unwrap_or_default();
     let morning = |ms: i64| {
         let day = at(ms).to_zoned(zone.clone());

@@ -1,6 +1,8 @@
-//! Verbs that are derived from an API operation: its path parameters are the arguments, and its response is printed.
+//! Subcommands (verbs) generated from an API operation. The operation's path parameters become the arguments, and its
+//! response is printed.
 //!
-//! A verb with options, a body, several requests or its own timeout is a variant of its family's clap enum instead.
+//! A subcommand that needs options, a request body, several requests or its own timeout is instead written by hand, as
+//! a variant of the clap enum of its command group (family).
 
 mod table;
 
@@ -30,13 +32,13 @@ struct DerivedVerb {
 
 #[derive(Clone, Copy, Debug)]
 enum Print {
-    /// As a list that takes `--find`, `--sort` and `--watch`.
+    /// Prints a list that supports `--find`, `--sort` and `--watch`.
     Filtered(&'static Shape),
-    /// As a list or as one object, whichever the operation declares.
+    /// Prints a list or a single object, depending on the operation's response type.
     Shaped(&'static Shape),
-    /// As a fixed confirmation, in every output format.
+    /// Prints this fixed confirmation, in every output format.
     Line(&'static str),
-    /// As its `count`, followed by this label.
+    /// Prints the response's `count`, followed by this label.
     Count(&'static str),
     With(fn(&Session, Value) -> Result<Exit, Failure>),
 }
@@ -65,7 +67,8 @@ impl DerivedVerb {
         self
     }
 
-    /// Lists it after this hand-written verb in `--help`, instead of directly after the family's previous row.
+    /// Places this verb after the named hand-written verb in `--help`. By default it follows the previous derived verb
+    /// of the same command group.
     const fn after(mut self, verb: &'static str) -> Self {
         self.after = Some(verb);
         self
@@ -155,7 +158,7 @@ impl FromArgMatches for AnyVerb {
     }
 }
 
-/// Inserts a family's derived verbs among its hand-written ones.
+/// Inserts a command group's derived verbs among its hand-written ones.
 fn add_verbs(mut family: Command) -> Command {
     let noun = family.get_name().to_owned();
     let mut index = 0;
@@ -164,7 +167,8 @@ fn add_verbs(mut family: Command) -> Command {
             let position = family.get_subcommands().position(|command| command.get_name() == after);
             index = position.expect("`after` names a verb of the family") + 1;
         }
-        // Clap can only append, so the new verb is carried to its position and the later ones move down.
+        // Clap can only append subcommands, so append a placeholder, then put the new verb at `index` and shift the
+        // later ones down.
         family = family.subcommand(Command::default());
         let mut carried = verb.command();
         for (order, slot) in family.get_subcommands_mut().enumerate().skip(index) {
@@ -181,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_is_a_subcommand() {
+    fn every_derived_verb_is_a_subcommand() {
         let root = crate::cli::help::command();
         for DerivedVerb { family, name, .. } in VERBS {
             let found = root.find_subcommand(family).and_then(|family| family.find_subcommand(name));

@@ -110,7 +110,7 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     let timeout = timeout_for(&args.verb.0);
     let credentials = CredentialFiles { token: args.token_file, ca: args.ca_file };
     let today = || {
-        let zone = session(&api, &credentials, (output, timeout))?.try_zone()?;
+        let zone = open_session(&api, &credentials, (output, timeout))?.try_zone()?;
         Ok(jiff::Timestamp::now().to_zoned(zone).date())
     };
     if let Some(argv) = grammar::period::translate(argv, matches, today)? {
@@ -118,7 +118,7 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     }
     let client = OnceCell::new();
     let result = dispatch(args.verb.0, (output, &credentials), || {
-        let mut session = session(&api, &credentials, (output, timeout))?;
+        let mut session = open_session(&api, &credentials, (output, timeout))?;
         session.client = session.client.with_reason(grammar::reason::value(matches));
         let _ = client.set(session.client.clone());
         Ok(session)
@@ -130,7 +130,7 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     result
 }
 
-/// Dispatches a command. `session` is lazy, since some commands run before a cluster exists.
+/// Dispatches a command. `session` connects on demand, since some commands run without a cluster.
 fn dispatch(
     verb: Verb,
     (output, credentials): (Output, &CredentialFiles),
@@ -144,9 +144,9 @@ fn dispatch(
         Verb::Console(args) => console::run(session()?.client, &args).map(|()| Exit::Done),
         Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
         Verb::Explain { code } => operations::error_page::run(output, &code),
-        Verb::Completions { shell } => print(&completions::script(shell).map_err(unwritable)?),
+        Verb::Completions { shell } => print(&completions::script(shell).map_err(write_failure)?),
         Verb::Manual { directory } => {
-            clap_mangen::generate_to(help::command(), directory).map(|()| Exit::Done).map_err(unwritable)
+            clap_mangen::generate_to(help::command(), directory).map(|()| Exit::Done).map_err(write_failure)
         }
         Verb::Number { verb } => site::section::run(&session()?, "number", None, verb),
         Verb::Doctor => operations::doctor::run(&session()?),
@@ -215,7 +215,7 @@ fn dispatch(
 }
 
 /// Loads the token and CA certificate, and creates a client for the nodes at `api`.
-fn session(
+fn open_session(
     api: &[String],
     credentials: &CredentialFiles,
     (output, timeout): (Output, Duration),
@@ -290,7 +290,7 @@ impl Session {
 
     fn try_zone(&self) -> Result<TimeZone, Failure> {
         let response = match self.client.call(ops::cluster_show().json()) {
-            // Agents may not read the cluster.
+            // Agents are not allowed to read the cluster status, so fall back to their session.
             Err(failure) if failure.status() == Some(403) => self.client.call(ops::session_show().json()),
             other => other,
         };
@@ -306,21 +306,21 @@ impl Session {
         self.print(&render::item(self.output, shape, &item))
     }
 
-    /// Prints `text` instead of a table, and otherwise the item.
-    fn summary(&self, shape: &render::Shape, item: &Value, text: &str) -> Result<Exit, Failure> {
+    /// Prints `text` in table mode, and the full item in JSON or CSV mode.
+    fn print_summary(&self, shape: &render::Shape, item: &Value, text: &str) -> Result<Exit, Failure> {
         match self.output {
             Output::Table => self.print(text),
             Output::Json | Output::Csv => self.print_item(shape, item),
         }
     }
 
-    /// Prints one field instead of a table, so that a secret or link can be piped.
+    /// In table mode, prints only one field, so that a secret or link can be piped. Other modes print the full item.
     fn field(&self, shape: &render::Shape, item: &Value, field: &str) -> Result<Exit, Failure> {
         let text = security::token::text_field(item, field);
-        self.summary(shape, item, &format!("{text}\n"))
+        self.print_summary(shape, item, &format!("{text}\n"))
     }
 
-    /// Sends a request, and confirms it in every output format.
+    /// Sends a request, and prints "done" regardless of the output format.
     fn submit<R: DeserializeOwned, B: Serialize>(&self, request: Request<R, B>, body: &B) -> Result<Exit, Failure> {
         self.client.send(request, body)?;
         self.print("done\n")
@@ -360,7 +360,7 @@ fn print(text: &str) -> Result<Exit, Failure> {
         .map_err(|error| Failure::terminal(format!("cannot write to stdout: {error}")))
 }
 
-fn unwritable(error: std::io::Error) -> Failure {
+fn write_failure(error: std::io::Error) -> Failure {
     Failure::terminal(format!("cannot write the output: {error}"))
 }
 

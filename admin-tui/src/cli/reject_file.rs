@@ -30,7 +30,8 @@ impl Rejects {
         Self::numbered(args, table, 1)
     }
 
-    /// For one of several sheets, counted from 1; the second has `FILE.2.rejected.csv`.
+    /// Like [`Self::new`], for one of several sheets, numbered from 1. The second sheet writes to
+    /// `FILE.2.rejected.csv`.
     pub fn numbered(args: &TableArgs, table: &Table, sheet: usize) -> Self {
         let mut path = args.file.clone().into_os_string();
         if sheet > 1 {
@@ -83,12 +84,12 @@ impl Rejects {
     }
 
     fn write(&mut self, row: &Row, reason: &str) -> io::Result<()> {
-        let guard = |text: &str| format!("{}{text}", if cell::needs_guard(text) { "'" } else { "" });
+        let escape_formula = |text: &str| format!("{}{text}", if cell::needs_guard(text) { "'" } else { "" });
         let writer = match (&self.path, &mut self.writer) {
             (None, _) => return Ok(()),
             (_, Some(writer)) => writer,
             (Some(path), slot) => {
-                // Rows hold personal data or passwords.
+                // Only the owner may read the file, because rows may hold personal data or passwords.
                 let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
                 file.write_all("\u{feff}".as_bytes())?;
                 let mut writer = csv::WriterBuilder::new()
@@ -96,14 +97,15 @@ impl Rejects {
                     .terminator(csv::Terminator::CRLF)
                     .flexible(true)
                     .from_writer(file);
-                writer.write_record(self.headings.iter().map(String::as_str).chain(REJECT_COLUMNS).map(guard))?;
+                writer
+                    .write_record(self.headings.iter().map(String::as_str).chain(REJECT_COLUMNS).map(escape_formula))?;
                 slot.insert(writer)
             }
         };
         let mut cells = row.cells.clone();
         cells.resize(cells.len().max(self.headings.len()), String::new());
         cells.extend([row.line.to_string(), reason.to_owned()]);
-        writer.write_record(cells.iter().map(|text| guard(text)))?;
+        writer.write_record(cells.iter().map(|text| escape_formula(text)))?;
         writer.flush()
     }
 

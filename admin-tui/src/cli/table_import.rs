@@ -19,7 +19,8 @@ use crate::limits;
 use crate::render::{Output, Shape, shape};
 use crate::text::sanitise;
 
-/// Batch size threshold in bytes of text. With one more row and JSON escapes, a batch still fits in a request.
+/// A batch is sent once its text exceeds this many bytes. The limit leaves room in the request for one more row and for
+/// JSON escaping.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A table to import.
@@ -59,7 +60,7 @@ pub fn parse_mapping(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl TableArgs {
-    /// The reader's options, with the site's locale.
+    /// Builds the table reader's options, using the site's locale.
     pub(super) fn options(&self, session: &Session, notation: &NotationArgs) -> Result<Options, Failure> {
         let site: Value = match session.client.call(ops::cluster_show().json()) {
             // Agents may import cases but cannot read the cluster status. On older nodes, the session has no locale.
@@ -70,10 +71,10 @@ impl TableArgs {
         };
         let [country, timezone] =
             ["country", "timezone"].map(|field| site[field].as_str().unwrap_or_default().to_owned());
-        Ok(self.options_in(Locale { country, timezone }, notation))
+        Ok(self.options_with_locale(Locale { country, timezone }, notation))
     }
 
-    pub(super) fn options_in(&self, locale: Locale, notation: &NotationArgs) -> Options {
+    pub(super) fn options_with_locale(&self, locale: Locale, notation: &NotationArgs) -> Options {
         Options {
             locale,
             encoding: self.encoding.clone(),
@@ -101,7 +102,8 @@ impl TableArgs {
         failure("SW0912", &self.file, error)
     }
 
-    /// Passes the rows to `import` in batches that fit a request, and shows the progress. It is called at least once.
+    /// Passes the rows to `import` in batches that fit in one request, and reports progress. `import` is called at
+    /// least once, even for an empty table.
     pub fn for_each_batch(
         &self,
         table: &Table,
@@ -154,7 +156,7 @@ pub fn report(table: &Table) {
     }
 }
 
-/// Retries of one import request while the cluster is unavailable.
+/// Retry state for one import request while the cluster is unavailable.
 #[derive(Default)]
 pub(super) struct Retry {
     deadline: Option<Instant>,

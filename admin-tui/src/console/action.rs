@@ -106,7 +106,7 @@ fn command_action(description: String, action: Action, undo: Option<Action>) -> 
     UserAction::new(&description, WriteRequest::Command(action), undo)
 }
 
-/// Whether a command needs confirmation even as an undo.
+/// Whether a command is disruptive enough to need confirmation even when it is sent as an undo.
 fn is_disruptive(request: &WriteRequest) -> bool {
     matches!(
         request,
@@ -203,7 +203,7 @@ impl App {
         if let Some(run) = self.marks.undo.clone() {
             return self.execute_plan(Plan::Bulk(run));
         }
-        // Confirm an undo once the action has left the status line.
+        // Once the action is no longer shown on the status line, undoing it needs confirmation.
         let is_stale = self.recent_action(now).is_none();
         let last = self.last_action.take();
         let undo = last.as_ref().and_then(|last| last.undo.clone());
@@ -270,7 +270,7 @@ impl App {
             | TargetKind::FunnelStage
             | TargetKind::Segment
             | TargetKind::Document
-            | TargetKind::List => self.no_plan(),
+            | TargetKind::List => self.refuse_unavailable(),
         }
     }
 
@@ -284,7 +284,7 @@ impl App {
         move |text| self.translations().format(text, &[(placeholder, &name)])
     }
 
-    fn no_plan(&self) -> Plan {
+    fn refuse_unavailable(&self) -> Plan {
         self.refuse(english("action not available here"))
     }
 
@@ -351,7 +351,7 @@ impl App {
                 let record = |on| Action::CallRecord { call: call.clone(), on };
                 Plan::Run(command_action(description, record(!is_on), Some(record(is_on))))
             }
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
@@ -426,7 +426,7 @@ impl App {
                 let queue = abandoned.map(|caller| caller.queue.as_str());
                 self.plan_dial(&name, to, queue)
             }
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
@@ -434,7 +434,7 @@ impl App {
     fn plan_dial(&self, name: &str, to: Option<String>, queue: Option<&str>) -> Plan {
         let format = |text: &str| self.translations().format(text, &[("who", name)]);
         let Some(to) = to else {
-            // Only abandoned callers have a queue here.
+            // Only abandoned callers have a queue here, so no queue means that the target is a customer.
             return self.plan_no_route(name, queue.is_none());
         };
         let items = self.agent_choices(
@@ -453,7 +453,8 @@ impl App {
         self.model.customer(id)?.numbers.first().cloned()
     }
 
-    /// Opens a target to load the details that an action needs. The same key then works on its page.
+    /// Opens the target's detail page to load the data that the action needs. The user can then press the same key
+    /// again on that page.
     fn plan_load_details(&self, target: &Target) -> Plan {
         let open = self.page_stack.last().map(|page| &page.target);
         if open == Some(target) {
@@ -484,7 +485,7 @@ impl App {
                 let request = WriteRequest::call(ops::mailbox_delete(id));
                 Plan::Confirm(UserAction::new(&description, request, None))
             }
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
@@ -543,11 +544,11 @@ impl App {
                 let action = command_action(format("clear override of {who}"), clear_override(id), None);
                 Plan::confirm_if(is_overridden, action)
             }
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
-    /// Plans the action that a prompt's answer completes.
+    /// Plans the pending action now that its prompt has been answered.
     fn plan_answer(&self, purpose: PromptPurpose, answer: String) -> Plan {
         let translations = self.translations();
         let name = |kind, id: &str| target_name(&self.model, &Target::new(kind, id));
@@ -619,7 +620,7 @@ impl App {
                 };
                 Plan::Run(command_action(description, action, None))
             }
-            PromptPurpose::Hours { hours, open } => match text::duration_s(&answer) {
+            PromptPurpose::Hours { hours, open } => match text::parse_duration_s(&answer) {
                 Err(_) => self.refuse(english("invalid duration: use e.g. 30m, 2h or 1d")),
                 Ok(seconds) => {
                     let text =
@@ -637,7 +638,7 @@ impl App {
             PromptPurpose::Config(choice) => self.plan_choice(choice, answer),
             PromptPurpose::Customer(service) => self.plan_customer_action(service, &answer),
             PromptPurpose::Team | PromptPurpose::Time(_) | PromptPurpose::Phone(_) | PromptPurpose::Command(_) => {
-                self.no_plan()
+                self.refuse_unavailable()
             }
         }
     }

@@ -250,7 +250,7 @@ impl App {
                 })
             }
             Msg::SiteVersion(version) => self.on_site_version(version),
-            Msg::Form(outcome) => self.form_outcome(*outcome, now),
+            Msg::Form(outcome) => self.on_form_outcome(*outcome, now),
             Msg::Invoked(action, result) => self.on_operation_response(*action, result, now),
             Msg::LinkCreated(result) => self.on_link_created(result),
             Msg::Attached(node) => {
@@ -453,11 +453,11 @@ impl App {
         effects
     }
 
-    /// Handles a key, or a click on its name.
+    /// Handles a key press, or a mouse click on a key hint.
     pub(super) fn handle_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         match &mut self.mode {
             Mode::Filter => {
-                self.filter_key(code, now);
+                self.handle_filter_key(code, now);
                 Vec::new()
             }
             Mode::Prompt(prompt) => {
@@ -478,11 +478,11 @@ impl App {
                 }
                 _ => Vec::new(),
             },
-            Mode::Bulk(_) => self.bulk_key(code, now),
-            Mode::Help => self.help_key(code, now),
-            Mode::Form(_) | Mode::Credentials(_) => self.form_key(code),
-            Mode::Page(_) => self.page_key(code, now),
-            Mode::Link(_) => self.link_key(code),
+            Mode::Bulk(_) => self.handle_bulk_key(code, now),
+            Mode::Help => self.handle_help_key(code, now),
+            Mode::Form(_) | Mode::Credentials(_) => self.handle_form_key(code),
+            Mode::Page(_) => self.handle_page_key(code, now),
+            Mode::Link(_) => self.handle_link_key(code),
             Mode::Browse => {
                 let kind = self.intended_target(now).map(|target| target.kind);
                 let binding = find_binding(code, kind);
@@ -508,7 +508,7 @@ impl App {
         }
     }
 
-    fn filter_key(&mut self, code: KeyCode, now: Instant) {
+    fn handle_filter_key(&mut self, code: KeyCode, now: Instant) {
         match code {
             KeyCode::Char(c) => self.push_filter_char(c),
             KeyCode::Backspace => {
@@ -536,7 +536,7 @@ impl App {
     }
 
     /// Handles a key in the help. Navigation scrolls the help, not the list behind it.
-    fn help_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
+    fn handle_help_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         match find_binding(code, None).map(|binding| binding.action) {
             Some(ConsoleKeyAction::Navigate(step)) => {
                 let positions = self.last_frame.scroll_max + 1;
@@ -690,7 +690,7 @@ impl App {
                 if let Some(list) =
                     catalogue::list(&target.id).filter(|_| view.is_none() || self.view == View::Resources)
                 {
-                    // Opening a list has no effects; its subscription fetches it.
+                    // Opening a list returns no effects to run; its subscription fetches the data.
                     self.invoke(Invocation::new(list));
                     return;
                 }

@@ -46,8 +46,9 @@ pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, request: FetchReques
     });
 }
 
-/// Parked conversations must not crowd out older ones that need an agent.
-fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, Failure> {
+/// Fetches a page of conversations. If it is full and includes parked ones, older unparked conversations are fetched
+/// too, so that those needing an agent are not crowded out.
+fn fetch_conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, Failure> {
     let mut all: Vec<api::Conversation> = client.get(path)?;
     let has_parked = all.iter().any(|conversation| matches!(conversation.state.as_str(), "pending" | "snoozed"));
     if let Some(last) = all.get(limits::CONVERSATIONS_SHOWN - 1).filter(|_| has_parked) {
@@ -60,7 +61,7 @@ fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, 
     Ok(all)
 }
 
-fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
+fn fetch_transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     let conversation: api::Conversation = client.get(path)?;
     // After a merge, the latest messages may be on any page.
     let is_merged = conversation.merges > 0;
@@ -87,8 +88,8 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     })
 }
 
-/// Disputes come first, however old they are.
-fn reviews(client: &Client) -> Result<Vec<api::ReviewSummary>, Failure> {
+/// Fetches disputed reviews of any age, followed by the recent reviews.
+fn fetch_reviews(client: &Client) -> Result<Vec<api::ReviewSummary>, Failure> {
     let mut list = client.call(ops::review_list().param("state", "disputed"))?;
     let mut recent = client.call(ops::review_list())?;
     recent.retain(|review| list.iter().all(|listed| listed.id != review.id));
@@ -110,18 +111,18 @@ fn fetch(client: &Client, request: &FetchRequest) -> Result<TopicResponse, Failu
         Topic::Nodes => TopicResponse::Nodes(client.get(path)?),
         Topic::Cluster => TopicResponse::Cluster(client.get(path)?),
         Topic::Trunks => TopicResponse::Trunks(client.get(path)?),
-        Topic::Conversations => TopicResponse::Conversations(conversations(client, path)?),
+        Topic::Conversations => TopicResponse::Conversations(fetch_conversations(client, path)?),
         Topic::MessageProblems => TopicResponse::MessageProblems(client.get(path)?),
-        Topic::Reviews => TopicResponse::Reviews(reviews(client)?),
+        Topic::Reviews => TopicResponse::Reviews(fetch_reviews(client)?),
         Topic::Review => TopicResponse::Review(client.get(path)?),
-        Topic::Transcript => TopicResponse::Transcript(Box::new(transcript(client, path)?)),
+        Topic::Transcript => TopicResponse::Transcript(Box::new(fetch_transcript(client, path)?)),
         Topic::Resource => TopicResponse::Resource(PathResponse::new(path, client.get(path)?)),
         Topic::Adherence => TopicResponse::Adherence(client.get(path)?),
         Topic::Hours => TopicResponse::Hours(client.get(path)?),
         Topic::Customers => TopicResponse::Customers(client.get(path)?),
         Topic::CustomerDetails => TopicResponse::CustomerDetails(client.get(path)?),
         Topic::CustomerRecords => {
-            TopicResponse::CustomerRecords(PathResponse::new(path, customer_records(client, path)?))
+            TopicResponse::CustomerRecords(PathResponse::new(path, fetch_customer_records(client, path)?))
         }
         Topic::CustomerCases => TopicResponse::CustomerCases(PathResponse::new(path, client.get(path)?)),
         Topic::Versions => TopicResponse::Versions(PathResponse::new(path, client.get(path)?)),
@@ -163,7 +164,7 @@ fn fetch(client: &Client, request: &FetchRequest) -> Result<TopicResponse, Failu
 }
 
 /// Fetches a customer's records, kind by kind.
-fn customer_records(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
+fn fetch_customer_records(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
     let kinds = client.call(ops::record_kinds())?;
     let mut found = Vec::new();
     // Skip the first kind, which describes the customer fields.
@@ -180,7 +181,7 @@ fn customer_records(client: &Client, customer: &str) -> Result<Vec<CustomerRecor
 pub fn spawn_action(client: &Client, user_action: Box<UserAction>, tx: &Sender<Msg>) {
     let (client, tx) = (client.clone(), tx.clone());
     tokio::task::spawn_blocking(move || {
-        // A configuration change revalidates the whole site, which outlasts the console's timeout.
+        // A configuration change revalidates the whole site, which can take longer than the console's default timeout.
         let is_slow = matches!(&user_action.request, WriteRequest::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
         let client = if is_slow { client.fork(limits::APPLY_TIMEOUT).unwrap_or(client) } else { client };
         let outcome = match &user_action.request {

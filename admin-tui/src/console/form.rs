@@ -63,12 +63,12 @@ impl Form {
 
     /// The values of the non-empty fields.
     pub fn values(&self) -> Map<String, Value> {
-        nested(self.fields.iter().filter(|field| !field.text.trim().is_empty()))
+        nested_values(self.fields.iter().filter(|field| !field.text.trim().is_empty()))
     }
 
     /// The values of the changed fields; a cleared one is `null`.
     pub fn changes(&self) -> Map<String, Value> {
-        nested(self.fields.iter().filter(|field| field.is_changed()))
+        nested_values(self.fields.iter().filter(|field| field.is_changed()))
     }
 
     /// True if all fields are valid; otherwise the first invalid one gets the focus.
@@ -141,20 +141,20 @@ fn capitalised(text: &str) -> String {
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
 
-fn nested<'f>(fields: impl Iterator<Item = &'f Field>) -> Map<String, Value> {
+fn nested_values<'f>(fields: impl Iterator<Item = &'f Field>) -> Map<String, Value> {
     let mut values = Map::new();
     for field in fields {
-        insert(&mut values, &field.key, field.parse().unwrap_or_default());
+        insert_at_path(&mut values, &field.key, field.parse().unwrap_or_default());
     }
     values
 }
 
-fn insert(values: &mut Map<String, Value>, path: &str, value: Value) {
+fn insert_at_path(values: &mut Map<String, Value>, path: &str, value: Value) {
     let Some((key, rest)) = path.split_once('.') else {
         values.insert(path.to_owned(), value);
         return;
     };
     if let Value::Object(inner) = values.entry(key).or_insert_with(|| Map::new().into()) {
-        insert(inner, rest, value);
+        insert_at_path(inner, rest, value);
     }
 }

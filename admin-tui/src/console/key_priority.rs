@@ -10,9 +10,8 @@ use super::target::{Target, TargetKind};
 /// A command's rank in the key bar, lowest first; `None` if it does not currently apply to the target.
 pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
     match target.kind {
-        _ if verb == Verb::Acknowledge => {
-            super::views::unacknowledged(model, target).map(|_| if target.kind == TargetKind::Alarm { 0 } else { 8 })
-        }
+        _ if verb == Verb::Acknowledge => super::views::find_unacknowledged(model, target)
+            .map(|_| if target.kind == TargetKind::Alarm { 0 } else { 8 }),
         TargetKind::Agent => agent_priority(model, verb, &target.id),
         TargetKind::Call => call_priority(model, verb, &target.id),
         TargetKind::Node => {
@@ -75,7 +74,8 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
     }
 }
 
-/// The operation that a verb needs permission for; `None` if a generic list has none.
+/// The API operation that the user must be permitted in order to use a verb; `None` if the open generic list has no
+/// such operation.
 pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static Operation> {
     let command = |tag: &str| ops::COMMANDS.iter().find(|operation| operation.command == Some(tag));
     let generic = |method: &str| Some(model.resources.stack.last()?.entry.item_action(method)?.operation);
@@ -134,7 +134,8 @@ pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static
     })
 }
 
-/// Dialling ranks first, since the customer expects a call. An overdue case needs reassigning or rescheduling.
+/// Ranks the commands for a case. Dialling comes first, because the customer expects a call. Rescheduling ranks higher
+/// if the case is overdue.
 fn case_priority(model: &Model, verb: Verb, id: &str) -> Option<u8> {
     let case = model.find_case(id);
     let is_closed = case.is_some_and(|case| case.state == "closed");

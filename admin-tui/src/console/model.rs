@@ -233,7 +233,7 @@ pub struct Transcript {
 
 #[derive(Clone, Debug)]
 pub enum TopicResponse {
-    /// From a shared snapshot of this age, which lacks later changes.
+    /// A response served from a shared snapshot of this age, so it may lack more recent changes.
     Aged(Box<TopicResponse>, Duration),
     Dashboard(Box<Dashboard>),
     Agents(Vec<Agent>),
@@ -453,7 +453,7 @@ impl Model {
             TopicResponse::Aged(response, age) => self.update_aged(*response, age, now),
             TopicResponse::Dashboard(mut dashboard) => {
                 let at = std::mem::take(&mut dashboard.at);
-                self.clock = text::instant_ms(&at).map(|at| (at, now));
+                self.clock = text::parse_timestamp_ms(&at).map(|at| (at, now));
                 replace(&mut self.dashboard, *dashboard)
             }
             TopicResponse::Agents(agents) => replace(&mut self.agents, agents),
@@ -519,7 +519,7 @@ impl Model {
 
     /// Formats a timestamp in the site's time zone.
     pub fn local_time(&self, time: &str) -> String {
-        text::local(time, &self.zone())
+        text::format_local_time(time, &self.zone())
     }
 
     /// Current server time, in Unix milliseconds.
@@ -531,14 +531,14 @@ impl Model {
 
     /// Milliseconds since `time`, by the server's clock.
     pub fn since_ms(&self, time: &str, now: Instant) -> Option<u64> {
-        let then = text::instant_ms(time)?;
+        let then = text::parse_timestamp_ms(time)?;
         let elapsed = self.clock_ms(now)?.saturating_sub(then);
         u64::try_from(elapsed.max(0)).ok()
     }
 
     /// Milliseconds until `time`, by the server's clock; `None` once it has passed.
     pub fn until_ms(&self, time: &str, now: Instant) -> Option<u64> {
-        let remaining_ms = text::instant_ms(time)?.checked_sub(self.clock_ms(now)?)?;
+        let remaining_ms = text::parse_timestamp_ms(time)?.checked_sub(self.clock_ms(now)?)?;
         u64::try_from(remaining_ms).ok().filter(|ms| *ms > 0)
     }
 
@@ -554,7 +554,7 @@ impl Model {
     }
 
     pub fn agent(&self, id: &str) -> Option<&Agent> {
-        // Nodes send them sorted, but the API does not promise it.
+        // Nodes send agents sorted by ID, but the API does not guarantee it, so fall back to a linear search.
         match self.agents.binary_search_by(|agent| agent.id.as_str().cmp(id)) {
             Ok(index) => self.agents.get(index),
             Err(_) => self.agents.iter().find(|agent| agent.id == id),
@@ -606,7 +606,7 @@ impl Model {
     /// True if `time` was in the future at the last dashboard response.
     pub fn is_future(&self, time: &str) -> bool {
         let now = self.clock.map(|(at, _)| at);
-        text::instant_ms(time).is_some_and(|time| now.is_some_and(|now| time > now))
+        text::parse_timestamp_ms(time).is_some_and(|time| now.is_some_and(|now| time > now))
     }
 
     /// The node whose API listens on `host`.

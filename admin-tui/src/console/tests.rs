@@ -40,7 +40,7 @@ fn from_json<T: DeserializeOwned>(value: Value) -> T {
 
 /// The timestamp `seconds` before [`AT`].
 fn ago(seconds: i64) -> String {
-    let now = text::instant_ms(AT).expect("a time");
+    let now = text::parse_timestamp_ms(AT).expect("a time");
     let then = jiff::Timestamp::from_millisecond(now - 1_000 * seconds);
     then.expect("a time").to_string()
 }
@@ -434,7 +434,7 @@ fn agent_rows_show_the_other_party() {
 }
 
 #[test]
-fn alarms_name_agents_and_leave_no_blank_line() {
+fn alarm_shows_agent_name_without_blank_line() {
     let mut console = TestConsole::new();
     console.respond(TopicResponse::Mailboxes(Vec::new()));
     let mut paused = alarm("SW0613", "agent011", "赵强 has paused too long for 午餐");
@@ -479,7 +479,7 @@ fn overflowing_alarms_can_be_read_in_full() {
 }
 
 #[test]
-fn no_all_clear_while_callers_wait_without_agents() {
+fn overview_warns_when_callers_wait_without_agents() {
     let mut console = TestConsole::new();
     console.respond(TopicResponse::Mailboxes(Vec::new()));
     for (waiting, text) in [(3, "3 waiting, no agent available yet"), (0, "no active alarms")] {

@@ -5,19 +5,19 @@ use serde_json::Value;
 use super::{Align, Output, csv, table};
 use crate::text;
 
-/// A table with a longer value is not aligned, because every row would be padded to it.
+/// If any value is longer than this, the table is not aligned, because every row would be padded to that width.
 const ALIGNED_BYTES_MAX: usize = 1_000;
 
 /// A result as text; in JSON, one object per row.
 pub fn result_set(output: Output, columns: &[String], rows: &[Vec<Value>]) -> String {
     match output {
-        Output::Table => aligned(columns, rows),
-        Output::Json => objects(columns, rows),
+        Output::Table => format_table(columns, rows),
+        Output::Json => format_json(columns, rows),
         Output::Csv => csv::records(columns, rows.iter()),
     }
 }
 
-fn aligned(columns: &[String], rows: &[Vec<Value>]) -> String {
+fn format_table(columns: &[String], rows: &[Vec<Value>]) -> String {
     let align = |column: usize| {
         let has_number = rows.iter().any(|row| row.get(column).is_some_and(Value::is_number));
         if has_number { Align::Right } else { Align::Left }
@@ -31,8 +31,8 @@ fn aligned(columns: &[String], rows: &[Vec<Value>]) -> String {
     table::layout(&lines, &aligns)
 }
 
-/// Written by hand, because a JSON map would sort the columns.
-fn objects(columns: &[String], rows: &[Vec<Value>]) -> String {
+/// Formats the rows as JSON objects. The JSON is built manually, because a `serde_json` map would sort the columns.
+fn format_json(columns: &[String], rows: &[Vec<Value>]) -> String {
     let object = |row: &Vec<Value>| {
         let fields = columns.iter().zip(row).map(|(name, value)| format!("{}: {value}", Value::from(name.as_str())));
         format!("\n  {{{}}}", fields.collect::<Vec<_>>().join(", "))

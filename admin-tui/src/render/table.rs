@@ -20,7 +20,7 @@ pub fn localise(response: &mut Value, zone: &TimeZone) {
         Value::Object(fields) => {
             for (field, value) in fields.iter_mut() {
                 match value {
-                    Value::String(time) if is_time(field) => *time = text::local(time, zone),
+                    Value::String(time) if is_time(field) => *time = text::format_local_time(time, zone),
                     other => localise(other, zone),
                 }
             }
@@ -169,7 +169,8 @@ pub fn cell(field: &str, value: &Value) -> String {
         Value::String(string) => text::sanitise(string).into_owned(),
         Value::Array(items) if items.is_empty() => "-".to_owned(),
         Value::Array(items) => items.iter().map(|item| cell("", item)).collect::<Vec<_>>().join(" "),
-        // Users name these variables, so they may resemble any of the objects below.
+        // Call variables have user-defined names, so match them first: their keys could be mistaken for one of the
+        // objects below.
         Value::Object(variables) if field == "call_data" && !variables.is_empty() => variables
             .iter()
             .map(|(name, item)| format!("{}={}", text::sanitise(name), cell("", item)))
@@ -197,7 +198,7 @@ pub fn cell(field: &str, value: &Value) -> String {
             format!("{segment}: {result}")
         }
         Value::Object(items) if items.is_empty() => "-".to_owned(),
-        // For example times by state, levels by skill, or the numbers of forwards.
+        // A flat map, such as time per state, level per skill, or forwarding numbers.
         Value::Object(items) if items.values().all(is_plain) => items
             .iter()
             .map(|(name, item)| format!("{} {}", text::sanitise(name), cell(field, item)))

@@ -91,7 +91,7 @@ fn call_data_is_listed_regardless_of_variable_names() {
 }
 
 #[test]
-fn a_time_outside_the_columns_is_localised() {
+fn timestamp_outside_shape_columns_is_detected() {
     let campaign = serde_json::json!({ "hours_change_at": "2026-03-01T08:00:00.000Z" });
     assert!(shape::CAMPAIGN.has_times(&campaign));
 }

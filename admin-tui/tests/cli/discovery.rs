@@ -27,19 +27,19 @@ fn commands_need_no_flags_after_login() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let node = MockNode::start(&[("GET /v1/nodes/addresses", 200, "[]"), ("GET /v1/agents", 200, AGENTS)]);
     let refused = run_as_user(dir.path(), &["login", &node.url], "two words");
-    assert_eq!(code(&refused), 2, "{}", stderr(&refused));
+    assert_eq!(exit_code(&refused), 2, "{}", stderr(&refused));
     let config_dir = dir.path().join("strowger");
     assert!(!config_dir.exists(), "nothing is stored");
 
     let done = run_as_user(dir.path(), &["login", &node.url], "s3cret\n");
-    assert_eq!(code(&done), 0, "{}", stderr(&done));
+    assert_eq!(exit_code(&done), 0, "{}", stderr(&done));
     assert!(stdout(&done).contains(&node.url), "{}", stdout(&done));
     for name in ["admin.token", "nodes"] {
         let metadata = std::fs::metadata(config_dir.join(name)).expect("stored");
         assert_eq!(metadata.permissions().mode() & 0o777, 0o600, "{name}");
     }
     let list = run_as_user(dir.path(), &["agent", "list"], "");
-    assert_eq!(code(&list), 0, "{}", stderr(&list));
+    assert_eq!(exit_code(&list), 0, "{}", stderr(&list));
     let requests = node.requests();
     let is_agents = |request: &String| request.contains("/v1/agents Bearer s3cret");
     assert!(requests.iter().any(is_agents), "{requests:?}");
@@ -56,9 +56,9 @@ fn cached_node_is_used_when_the_configured_one_is_down() {
     std::fs::write(dir.path().join("my.token.nodes"), cached).expect("written");
     let args = ["--token-file", token.to_str().expect("UTF-8"), "agent", "list"];
     let output = run(&dead, &args);
-    assert_eq!(code(&output), 0, "{}", stderr(&output));
+    assert_eq!(exit_code(&output), 0, "{}", stderr(&output));
     // The configured node is not in the cache, so the cached nodes are not tried.
-    assert_eq!(code(&run("http://127.0.0.99:9", &args)), 4);
+    assert_eq!(exit_code(&run("http://127.0.0.99:9", &args)), 4);
 }
 
 #[test]
@@ -77,10 +77,10 @@ fn cached_node_is_kept_while_down() {
     }
     let token = token.to_str().expect("UTF-8");
     let output = node.run(&["--token-file", token, "agent", "list"]);
-    assert_eq!(code(&output), 0, "{}", stderr(&output));
+    assert_eq!(exit_code(&output), 0, "{}", stderr(&output));
     let modified = cache.metadata().and_then(|metadata| metadata.modified());
     assert!(modified.expect("an mtime") > long_ago, "discovery refreshed the cache");
-    // The third address has never responded.
+    // The third address has never responded, so it is not cached.
     let nodes = std::fs::read_to_string(&cache).expect("readable cache");
     assert_eq!(nodes, format!("{}\n{down}\n", node.url));
 }
@@ -107,5 +107,5 @@ fn early_rejection_of_a_large_upload_is_reported() {
     std::fs::write(dir.path().join("hold.wav"), music).expect("file written");
     let site = site.to_str().expect("a UTF-8 path");
     let output = run(&url, &["site", "apply", site]);
-    assert_eq!(code(&output), 1, "{}", stderr(&output));
+    assert_eq!(exit_code(&output), 1, "{}", stderr(&output));
 }

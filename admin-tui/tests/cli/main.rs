@@ -113,7 +113,7 @@ fn run(api: &str, args: &[&str]) -> Output {
         .expect("the binary runs")
 }
 
-fn code(output: &Output) -> i32 {
+fn exit_code(output: &Output) -> i32 {
     output.status.code().expect("an exit code")
 }
 
@@ -162,7 +162,7 @@ fn list_prints_as_table_json_and_csv() {
          a1,1001,ready,,2026-11-22T01:00:00.000Z,3,,main 東京,Anna\n"
     );
     for output in [table, json, csv] {
-        assert_eq!((code(&output), stderr(&output)), (0, String::new()));
+        assert_eq!((exit_code(&output), stderr(&output)), (0, String::new()));
     }
     let extensions = r#"[{"extension":"1001","name":"Anna Meyer","registrations":1}]"#;
     let node = MockNode::start(&[("GET /v1/extensions", 200, extensions)]);
@@ -205,7 +205,7 @@ fn each_outcome_has_its_exit_code() {
         (&["console"], 2, "SW0909 "),
     ] {
         let output = node.run(args);
-        assert_eq!(code(&output), expected, "{args:?}: {}", stderr(&output));
+        assert_eq!(exit_code(&output), expected, "{args:?}: {}", stderr(&output));
         assert!(stderr(&output).starts_with(text), "{args:?}: {}", stderr(&output));
         assert!(stderr(&output).lines().count() <= 1, "{args:?}: {}", stderr(&output));
     }
@@ -214,17 +214,17 @@ fn each_outcome_has_its_exit_code() {
 #[test]
 fn unreachable_node_exits_4_in_the_requested_format() {
     let output = run(&dead_url(), &["node", "list"]);
-    assert_eq!(code(&output), 4);
+    assert_eq!(exit_code(&output), 4);
     assert!(stderr(&output).starts_with("SW0902 no node reachable; http://127.0.0.1:"));
     let output = run(&dead_url(), &["node", "list", "--output", "json"]);
-    assert_eq!((code(&output), stdout(&output)), (4, String::new()));
+    assert_eq!((exit_code(&output), stdout(&output)), (4, String::new()));
     let error: serde_json::Value = serde_json::from_str(&stderr(&output)).expect("JSON");
     assert_eq!(error["error"]["code"], "SW0902");
     for field in ["what", "where", "next"] {
         assert!(error["error"][field].is_string(), "{field}: {error}");
     }
     let output = run(&dead_url(), &["node", "dance", "--output", "json"]);
-    assert_eq!(code(&output), 2);
+    assert_eq!(exit_code(&output), 2);
     let error: serde_json::Value = serde_json::from_str(&stderr(&output)).expect("JSON");
     assert_eq!(error["error"]["code"], "SW0901");
 }
@@ -237,7 +237,7 @@ fn refused_export_keeps_the_existing_file() {
     std::fs::write(&file, "older").expect("written");
     let name = file.to_str().expect("UTF-8");
     let output = node.run(&["recording", "export", "rec_0000000001A45", name]);
-    assert_ne!(code(&output), 0, "{}", stdout(&output));
+    assert_ne!(exit_code(&output), 0, "{}", stdout(&output));
     assert_eq!(std::fs::read(&file).expect("still there"), b"older");
     assert_eq!(dir.path().read_dir().expect("a readable directory").count(), 1);
 }
@@ -246,9 +246,9 @@ fn refused_export_keeps_the_existing_file() {
 fn commands_fail_over_to_the_next_node() {
     let node = MockNode::start(&[("GET /v1/agents", 200, "[]"), ("POST /v1/commands", 200, "{}")]);
     let api = format!("{},{}", dead_url(), node.url);
-    assert_eq!(code(&run(&api, &["agent", "list"])), 0);
+    assert_eq!(exit_code(&run(&api, &["agent", "list"])), 0);
     let output = run(&api, &["agent", "ready", "a1"]);
-    assert_eq!((code(&output), stdout(&output)), (0, "done\n".to_owned()));
+    assert_eq!((exit_code(&output), stdout(&output)), (0, "done\n".to_owned()));
 }
 
 #[test]
@@ -272,7 +272,7 @@ fn commands_and_token_match_the_wire_format() {
         (&["node", "undrain", "2"], r#""type":"node_undrain","node":"node_2"}"#),
     ] {
         let args = [&["--token-file", token], args].concat();
-        assert_eq!(code(&node.run(&args)), 0);
+        assert_eq!(exit_code(&node.run(&args)), 0);
         let request = node.requests().pop().expect("a request");
         assert!(request.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"), "{request}");
         assert!(request.ends_with(fields), "{request}");
@@ -299,7 +299,7 @@ fn phone_add_prints_the_provisioning_url() {
     let args = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
     let output = node.run(&args);
     let expected = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
-    assert_eq!((code(&output), stdout(&output).as_str()), (0, expected));
+    assert_eq!((exit_code(&output), stdout(&output).as_str()), (0, expected));
     let sent = node.requests().pop().expect("a request");
     let request = r#"{"mac":"00:15:65:AB:CD:EF","extensions":["1007"],"model":"yealink-t4x","#;
     assert!(sent.contains(request), "{sent}");
@@ -320,14 +320,14 @@ fn token_create_prints_and_renew_updates_the_file() {
     let file = file.to_str().expect("plain ASCII");
     let args = ["--token-file", file, "token", "create", "--role", "reader"];
     let output = node.run(&args);
-    assert_eq!((code(&output), stdout(&output)), (0, "tok_1.secret\n".into()));
+    assert_eq!((exit_code(&output), stdout(&output)), (0, "tok_1.secret\n".into()));
     let output = node.run(&[&args[..3], &["renew-admin"]].concat());
-    assert_eq!((code(&output), stdout(&output)), (0, "done\n".into()));
+    assert_eq!((exit_code(&output), stdout(&output)), (0, "done\n".into()));
     assert_eq!(std::fs::read_to_string(file).expect("readable file"), "new\n");
     let requests = node.requests();
     assert!(requests[0].contains(r#""role":"reader""#), "{requests:?}");
     let output = node.run(&["token", "create", "--role", "boss"]);
-    assert_eq!(code(&output), 2, "no such role");
+    assert_eq!(exit_code(&output), 2, "no such role");
 }
 
 #[test]
@@ -335,7 +335,7 @@ fn drain_waits_for_calls_and_reports_the_count() {
     let done = ("POST /v1/commands", 200, r#"{"id":"x","outcome":"done"}"#);
     let empty = MockNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINED)]);
     let output = empty.run(&["node", "drain", "2"]);
-    assert_eq!((code(&output), stdout(&output)), (0, "done\n".to_owned()));
+    assert_eq!((exit_code(&output), stdout(&output)), (0, "done\n".to_owned()));
     assert_eq!(stderr(&output), "node_2 has 0 calls\n");
     let requests = empty.requests();
     assert!(requests[0].ends_with(r#""type":"node_drain","node":"node_2"}"#), "{requests:?}");
@@ -346,7 +346,7 @@ fn drain_waits_for_calls_and_reports_the_count() {
 
     let busy = MockNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINING)]);
     let output = busy.run(&["node", "drain", "2", "--within-s", "0"]);
-    assert_eq!((code(&output), stdout(&output)), (4, String::new()));
+    assert_eq!((exit_code(&output), stdout(&output)), (4, String::new()));
     assert_eq!(
         stderr(&output),
         "node_2 has 34 calls\nSW0913 node_2 still has 34 calls and continues draining; \
@@ -365,7 +365,7 @@ fn site_apply_sends_attachments_and_prints_the_diff() {
     let node = MockNode::start(&[("POST /v1/site", 200, change)]);
     let args = ["site", "apply", site.to_str().expect("UTF-8")];
     let missing = node.run(&args);
-    assert_eq!(code(&missing), 5);
+    assert_eq!(exit_code(&missing), 5);
     assert!(stderr(&missing).contains("site.toml:3"), "{}", stderr(&missing));
     std::fs::write(dir.path().join("hold.wav"), "RIFF").expect("written");
     let applied = node.run(&args);
@@ -380,7 +380,7 @@ fn site_apply_sends_attachments_and_prints_the_diff() {
         "next":"did you mean ring_s?"}}"#;
     let node = MockNode::start(&[("POST /v1/site", 422, invalid)]);
     let refused = node.run(&args);
-    assert_eq!(code(&refused), 5);
+    assert_eq!(exit_code(&refused), 5);
     assert_eq!(stderr(&refused), "SW0120 unknown key rings; site.toml:3; did you mean ring_s?\n");
 }
 
@@ -404,7 +404,7 @@ fn cdr_list_paginates_and_uses_the_site_time_zone() {
     let line = "2026-11-22 09:38:35+08  in         +4930123450  4008  -         abandoned";
     assert!(stdout(&truncated).contains(line));
     let hint = "older records: --before 0000000000000002; use --limit N for more\n";
-    assert_eq!((code(&truncated), stderr(&truncated).as_str()), (0, hint));
+    assert_eq!((exit_code(&truncated), stderr(&truncated).as_str()), (0, hint));
     let json = node.run(&["cdr", "list", "-o", "json"]);
     let records: serde_json::Value = serde_json::from_str(&stdout(&json)).expect("JSON");
     assert_eq!(records[0]["started_at"], "2026-11-22T01:38:35.123Z");
@@ -432,7 +432,7 @@ fn statistic_drills_down_to_its_calls() {
     let text = stdout(&today);
     assert!(text.contains("divided by all offered"), "{text}");
     let calls = node.run(&["figures", "--queue", "main", "--calls", "abandoned"]);
-    let result = (code(&calls), stdout(&calls));
+    let result = (exit_code(&calls), stdout(&calls));
     assert_eq!(result, (0, "none\n".to_owned()), "{}", stderr(&calls));
 }
 
@@ -449,12 +449,12 @@ fn lists_are_filtered_and_sorted() {
     };
     assert_eq!(names(&node.run(&args)), "cb");
     let unknown = node.run(&["queue", "list", "--sort", "COLOUR"]);
-    assert_eq!(code(&unknown), 2);
+    assert_eq!(exit_code(&unknown), 2);
     assert!(stderr(&unknown).contains("LONGEST"), "{}", stderr(&unknown));
 }
 
 #[test]
-fn cdr_show_and_why_explain_an_unqueued_call() {
+fn cdr_show_and_why_commands_explain_unqueued_call() {
     let record = r#"{"id":"cdr_2","call":"call_1","from":"1001","to":"1999","queue":null,
         "agent":null,"disposition":"rejected","sip_status":404,"q850":1,"exits":[],"segments":[]}"#;
     let node = MockNode::start(&[("GET /v1/cdrs/call_1", 200, record), ("GET /v1/calls/call_1/why", 200, "[]")]);
@@ -466,8 +466,8 @@ fn cdr_show_and_why_explain_an_unqueued_call() {
     let why = node.run(&["why", "call_1"]);
     let expected = "the call was not queued, so no agent was selected: \
                  it was not connected (404 unknown number)\n";
-    assert_eq!((code(&why), stdout(&why).as_str()), (0, expected));
-    assert_eq!(code(&node.run(&["cdr", "show", "call_2"])), 3);
+    assert_eq!((exit_code(&why), stdout(&why).as_str()), (0, expected));
+    assert_eq!(exit_code(&node.run(&["cdr", "show", "call_2"])), 3);
 }
 
 #[test]
@@ -479,7 +479,7 @@ fn records_are_exported_for_excel() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| dir.path().join(name).display().to_string();
     let csv = node.run(&["cdr", "export", &path("calls.csv")]);
-    assert_eq!(code(&csv), 0, "{}", stderr(&csv));
+    assert_eq!(exit_code(&csv), 0, "{}", stderr(&csv));
     assert!(stdout(&csv).starts_with("exported 1 calls to "), "{}", stdout(&csv));
     let text = std::fs::read_to_string(path("calls.csv")).expect("written");
     let lines: Vec<&str> = text.split("\r\n").collect();
@@ -492,8 +492,8 @@ fn records_are_exported_for_excel() {
     assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP file");
     let file_count = std::fs::read_dir(dir.path()).expect("readable directory").count();
     assert_eq!(file_count, 2, "no other file is left");
-    assert_eq!(code(&node.run(&["cdr", "export", &path("calls.txt")])), 2);
-    assert_eq!(code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])), 1);
+    assert_eq!(exit_code(&node.run(&["cdr", "export", &path("calls.txt")])), 2);
+    assert_eq!(exit_code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])), 1);
 }
 
 #[test]
@@ -505,9 +505,9 @@ fn failed_tts_keeps_the_existing_file() {
     let file = dir.path().join("menu.wav");
     let path = file.display().to_string();
     let synthesised = node.run(&["say", "Hello", "--out", &path]);
-    assert_eq!(code(&synthesised), 0, "{}", stderr(&synthesised));
+    assert_eq!(exit_code(&synthesised), 0, "{}", stderr(&synthesised));
     let refused = node.run(&["say", "Hello", "--voice", "xx", "--out", &path]);
-    assert_ne!(code(&refused), 0);
+    assert_ne!(exit_code(&refused), 0);
     assert!(stderr(&refused).contains("SW0230"), "{}", stderr(&refused));
     assert_eq!(std::fs::read(&file).expect("the file still exists"), b"RIFF");
 }
@@ -523,7 +523,7 @@ fn site_check_prints_a_summary_or_errors() {
         "warnings":["nobody reaches extension 112"]}"#;
     let checked = MockNode::start(&[("POST /v1/site/check", 200, valid)]).run(&args);
     assert_eq!(
-        (code(&checked), stdout(&checked).as_str()),
+        (exit_code(&checked), stdout(&checked).as_str()),
         (
             0,
             "Numbers\n  4008 leads to queue main\nNot configured (optional)\n  no [[trunk]]\n\
@@ -536,7 +536,7 @@ fn site_check_prints_a_summary_or_errors() {
         "topics":[],"missing":[]}"#;
     let checked = MockNode::start(&[("POST /v1/site/check", 200, invalid)]).run(&args);
     assert_eq!(
-        (code(&checked), stderr(&checked).as_str()),
+        (exit_code(&checked), stderr(&checked).as_str()),
         (
             5,
             "SW0203 [[queue]] lacks `name`; site.toml:1; add one\n\
@@ -550,15 +550,15 @@ fn site_new_and_explain_work_without_a_cluster() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let site = dir.path().join("site.toml").display().to_string();
     let new = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
-    assert_eq!(code(&new), 0, "{}", stderr(&new));
+    assert_eq!(exit_code(&new), 0, "{}", stderr(&new));
     assert!(stdout(&new).contains("strowger site apply"), "{}", stdout(&new));
     let repeated = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
-    assert_eq!(code(&repeated), 1);
+    assert_eq!(exit_code(&repeated), 1);
     assert!(stderr(&repeated).starts_with("SW0921 "), "{}", stderr(&repeated));
     let key = run(&dead_url(), &["site", "explain", "queue.ring_s"]);
     assert!(stdout(&key).contains("1 to 600"), "{}", stdout(&key));
     let unknown = run(&dead_url(), &["site", "explain", "rings"]);
-    assert_eq!(code(&unknown), 3);
+    assert_eq!(exit_code(&unknown), 3);
     assert!(stderr(&unknown).contains("queue.ring_s"), "{}", stderr(&unknown));
 }
 
@@ -582,7 +582,7 @@ fn doctor_reports_failed_checks() {
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = healthy.run(&["doctor", "--output", "json"]);
-    assert_eq!(code(&output), 0, "{}{}", stdout(&output), stderr(&output));
+    assert_eq!(exit_code(&output), 0, "{}{}", stdout(&output), stderr(&output));
     let checks: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
     assert_eq!(checks.as_array().map(Vec::len), Some(21));
     let stats = r#"[{"tenant":"t","name":"main","queue":"main","offered":3,"answered":1,"abandoned":1,
@@ -598,7 +598,7 @@ fn doctor_reports_failed_checks() {
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = unhealthy.run(&["doctor"]);
-    assert_eq!(code(&output), 1);
+    assert_eq!(exit_code(&output), 1);
     assert!(stdout(&output).contains("t main: offered 3, sum 2"), "{}", stdout(&output));
     assert!(stderr(&output).starts_with("SW0908 1 of 21 checks failed"), "{}", stderr(&output));
 }
@@ -606,7 +606,7 @@ fn doctor_reports_failed_checks() {
 #[test]
 fn help_lists_every_subcommand() {
     let output = run(&dead_url(), &["--help"]);
-    assert_eq!(code(&output), 0);
+    assert_eq!(exit_code(&output), 0);
     let help = stdout(&output);
     for verb in [
         "cluster",

@@ -28,7 +28,7 @@ fn run_with_lost_response(header: &'static str, command: &str) -> (i32, Vec<Stri
             let _ = socket.read_to_end(&mut Vec::new());
         }
     });
-    (code(&run(&url, &Vec::from_iter(command.split(' ')))), keys.try_iter().collect())
+    (exit_code(&run(&url, &Vec::from_iter(command.split(' ')))), keys.try_iter().collect())
 }
 
 #[test]

@@ -23,9 +23,9 @@ fn exported_records_can_be_imported_again() {
     for name in ["a.csv", "a.xlsx"] {
         let path = dir.path().join(name).display().to_string();
         let export = node.run(&["record", "export", "purchase", &path]);
-        assert_eq!(code(&export), 0, "{}", stderr(&export));
+        assert_eq!(exit_code(&export), 0, "{}", stderr(&export));
         let import = node.run(&["record", "import", "purchase", &path]);
-        assert_eq!(code(&import), 0, "{}", stderr(&import));
+        assert_eq!(exit_code(&import), 0, "{}", stderr(&import));
         let requests = node.requests();
         let sent = requests.iter().rfind(|request| request.starts_with("POST"));
         let sent = sent.expect("the rows were sent");
@@ -50,7 +50,7 @@ fn an_assumed_date_order_is_reported() {
             ("POST /v1/cases", 200, "{}"),
         ]);
         let output = node.run(&[&["case", "import", &path, "--json"][..], flags].concat());
-        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        assert_eq!(exit_code(&output), 0, "{}", stderr(&output));
         for text in [stdout(&output), stderr(&output)] {
             assert!(text.contains("assuming --date-order dmy"), "{text}");
         }
@@ -66,7 +66,7 @@ fn truncated_audit_log_prints_a_hint() {
     let newest: &'static str = format!("[{}]", [entry; 100].join(",")).leak();
     let node = MockNode::start(&[("GET /v1/audit?last=100", 200, newest)]);
     let truncated = node.run(&["audit"]);
-    assert_eq!(code(&truncated), 0, "{}", stderr(&truncated));
+    assert_eq!(exit_code(&truncated), 0, "{}", stderr(&truncated));
     let hint = "showing the latest 100; use --limit N for more\n";
     assert_eq!(stderr(&truncated), hint);
     let explicit = node.run(&["audit", "--last", "100"]);
@@ -104,7 +104,7 @@ fn truncated_lists_print_a_hint_in_every_format() {
         for format in ["table", "csv", "json"] {
             let truncated = node.run(&[args, &["--output", format]].concat());
             let hint = stderr(&truncated);
-            assert_eq!(code(&truncated), 0, "{hint}");
+            assert_eq!(exit_code(&truncated), 0, "{hint}");
             assert!(hint.contains(next), "{args:?} {format}: {hint}");
             assert!(!stdout(&truncated).contains("101"), "{args:?} {format}");
         }
@@ -126,7 +126,7 @@ fn long_list_is_paged_and_complete_list_has_no_hint() {
 }
 
 #[test]
-fn partial_name_only_suggests_matching_agents() {
+fn partial_agent_name_suggests_matches_without_acting() {
     let missing = r#"{"error":{"code":"SW0301","what":"no such agent An"}}"#;
     let node = MockNode::start(&[("POST /v1/commands", 404, missing), ("GET /v1/agents", 200, AGENTS)]);
     let error = stderr(&node.run(&["agent", "pause", "An"]));
@@ -159,7 +159,7 @@ fn cases_are_exported_with_the_fields_of_all_kinds() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("cases.csv");
     let export = node.run(&["case", "export", &path.display().to_string()]);
-    assert_eq!(code(&export), 0, "{}", stderr(&export));
+    assert_eq!(exit_code(&export), 0, "{}", stderr(&export));
     let text = std::fs::read_to_string(path).expect("written");
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].ends_with(",Client,Product,Refund"), "{text}");
@@ -187,13 +187,13 @@ fn rejected_cases_are_saved_with_reason_and_reimported() {
     let path = dir.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Customer,Device\nComplaint,C9,007\n").expect("written");
     let refused = rejecting.run(&["case", "import", &path]);
-    assert_eq!(code(&refused), 1, "{}", stderr(&refused));
+    assert_eq!(exit_code(&refused), 1, "{}", stderr(&refused));
     let path = format!("{path}.rejected.csv");
     let text = std::fs::read_to_string(&path).expect("written");
     assert!(text.contains("Kind,Customer,Device,line,reason"), "{text}");
     assert!(text.contains("there is no customer C9"), "{text}");
     let accepted = accepting.run(&["case", "import", &path]);
-    assert_eq!(code(&accepted), 0, "{}", stderr(&accepted));
+    assert_eq!(exit_code(&accepted), 0, "{}", stderr(&accepted));
     let requests = accepting.requests();
     let sent = requests.iter().find(|request| request.starts_with("POST"));
     let sent = sent.expect("the case was sent");
@@ -202,7 +202,7 @@ fn rejected_cases_are_saved_with_reason_and_reimported() {
     }
     std::fs::write(&path, "Kind,Colour\nComplaint,red\n").expect("written");
     let unknown = accepting.run(&["case", "import", &path]);
-    assert_eq!(code(&unknown), 5, "{}", stderr(&unknown));
+    assert_eq!(exit_code(&unknown), 5, "{}", stderr(&unknown));
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn case_import_runs_actions_only_on_request() {
             ("POST /v1/cases", 200, "{}"),
         ]);
         let output = node.run(&[&["case", "import", &path][..], flags].concat());
-        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        assert_eq!(exit_code(&output), 0, "{}", stderr(&output));
         let sent = node.requests().concat();
         assert!(sent.contains("Router"), "{sent}");
         assert_eq!(sent.contains(r#""skip_actions":true"#), flags.is_empty());
@@ -239,7 +239,7 @@ fn case_import_undo_keeps_changed_cases() {
             ("DELETE /v1/cases/case_1", 200, "{}"),
         ]);
         let output = node.run(&["case", "import", &path, "--undo"]);
-        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        assert_eq!(exit_code(&output), 0, "{}", stderr(&output));
         assert_eq!(node.requests().concat().contains("DELETE"), is_deleted);
     }
 }

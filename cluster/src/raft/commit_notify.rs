@@ -1,15 +1,15 @@
 //! Notifies a follower that entries are committed.
 //!
-//! openraft sends an empty append request after each commit that is not immediately followed by another entry. Waiting
-//! for its response would cost as much as the entry itself, and the response adds nothing: openraft ends the request
-//! stream as soon as the follower rejects one, so every request after the first continues a log that the follower has
-//! accepted. Such a request is therefore sent as a one-way notification. The first request always gets a response,
-//! because it may be a heartbeat or a probe for the end of the follower's log.
+//! After a commit, openraft sends an empty append request unless another entry follows immediately. We send that
+//! request as a one-way notification, because waiting for its response would cost as much as replicating the entry. The
+//! response is redundant: openraft ends the request stream as soon as the follower rejects a request, so all later
+//! requests extend a log that the follower has already accepted. Only the first request of a stream always needs a
+//! response, because it may be a heartbeat or a probe for the end of the follower's log.
 //!
 //! If the follower need not act on an entry immediately, the commit is piggybacked on a later request, or sent after
 //! [`limits::COMMIT_NOTIFY_DELAY`]. The follower then applies several entries in one batch, which costs little more
-//! than applying one. While the log is busy, the delay is [`limits::COMMIT_NOTIFY_DELAY_BUSY`], and for a spare
-//! follower the entries themselves are deferred as well (`backlog`).
+//! than applying one. While the log is busy, the delay is [`limits::COMMIT_NOTIFY_DELAY_BUSY`]. For a follower that is
+//! not needed for a quorum, the entries themselves are then deferred as well (see `deferred_replication`).
 
 use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
@@ -19,7 +19,7 @@ use super::deferred_replication::{Backlog, Request, SpareFlag};
 use super::{Entry, LogId};
 use crate::limits;
 
-/// Tracks the commit notifications sent and still owed to one follower.
+/// Tracks the sent and pending commit notifications for one follower.
 pub struct CommitNotifier<IsUrgent, Notify> {
     /// Matches entries that the follower has to act on immediately.
     is_urgent: IsUrgent,
@@ -38,7 +38,7 @@ pub struct CommitNotifier<IsUrgent, Notify> {
     backlog: Option<Backlog>,
     /// When the last entry arrived.
     last_entry: Option<Instant>,
-    /// Consecutive entries before it without an idle gap.
+    /// The number of consecutive entries that arrived without an idle gap before `last_entry`.
     consecutive: u32,
 }
 
@@ -220,7 +220,8 @@ mod tests {
         (notified, CommitNotifier::new(Box::new(is_urgent), Box::new(notify), spare))
     }
 
-    /// A notifier for a spare follower that has entries up to 19 of a busy log, and their commit. Entry 30 is urgent.
+    /// A notifier for a spare follower under load, which has received entries up to 19 and their commit notification.
+    /// Entry 30 is urgent.
     fn spare_follower(now: Instant) -> CommitNotifier<IsUrgent, Notify> {
         let (_, mut notifier) = notifier(|index| index == 30);
         notifier.process(request(1..2, 1), now - limits::COMMIT_NOTIFY_EAGER_PERIOD);
@@ -233,7 +234,7 @@ mod tests {
     }
 
     /// A request's previous index, entry count and commit index.
-    fn shape(request: &Request) -> [u64; 3] {
+    fn summarise(request: &Request) -> [u64; 3] {
         let prev_index = request.prev_log_id.map_or(0, |id| id.index);
         [prev_index, request.entries.len() as u64, commit_index(request)]
     }
@@ -254,7 +255,7 @@ mod tests {
             let all = [first.clone(), second.clone()].into_iter().chain(extra);
             let mut requests = futures_util::stream::iter(all).chain(futures_util::stream::pending());
             let request = notifier.next(&mut requests).await.expect("a request");
-            assert_eq!((shape(&request), started.elapsed()), (sent, expected_delay), "{case}");
+            assert_eq!((summarise(&request), started.elapsed()), (sent, expected_delay), "{case}");
         }
     }
 
@@ -263,7 +264,7 @@ mod tests {
         tokio::time::advance(limits::COMMIT_NOTIFY_EAGER_PERIOD).await;
         let requests = futures_util::stream::iter([request(20..21, 19), request(21..21, 20)]);
         let sent = spare_follower(Instant::now()).filter(requests);
-        let sent: Vec<_> = sent.map(|request| shape(&request)).collect().await;
+        let sent: Vec<_> = sent.map(|request| summarise(&request)).collect().await;
         assert_eq!(sent, [[19, 1, 20]]);
     }
 

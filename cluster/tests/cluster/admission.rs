@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use strowger_cluster::{Cluster, FenceReason, JoinError, MemberError, OpenError, Role, identity};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{block_on, cluster_of, config, founder, free_address, joiner, voters, wait, write};
+use strowger_kit::cluster::{
+    block_on, cluster_of, config, free_address, prepare_joining_node, start_first_node, voters, wait, write,
+};
 
 #[test]
 fn token_is_single_use_and_rejections_have_specific_errors() {
-    let node = founder(|_| {});
+    let node = start_first_node(|_| {});
     let member = node.cluster();
     let dir = || tempfile::tempdir().expect("directory");
     let join = |token: &str| {
@@ -41,7 +43,7 @@ fn token_is_single_use_and_rejections_have_specific_errors() {
     assert!(matches!(join(&short), Err(JoinError::Expired)));
 
     // A token from a cluster that was since deleted and recreated at the same address.
-    let mut other = founder(|_| {});
+    let mut other = start_first_node(|_| {});
     let stale = block_on(other.cluster().invite(None, minute)).expect("invite").to_string();
     other.close();
     let fresh = dir();
@@ -55,8 +57,8 @@ fn token_is_single_use_and_rejections_have_specific_errors() {
 
 #[test]
 fn join_is_pending_until_the_node_starts() {
-    let node = founder(|_| {});
-    let mut second = joiner(node.cluster());
+    let node = start_first_node(|_| {});
+    let mut second = prepare_joining_node(node.cluster());
     assert_eq!(node.cluster().pending_joins(), [2]);
     second.open(|_| {});
     wait("the node has started", || node.cluster().pending_joins().is_empty());
@@ -64,7 +66,7 @@ fn join_is_pending_until_the_node_starts() {
 
 #[test]
 fn token_missing_from_the_store_is_unknown() {
-    let mut node = founder(|_| {});
+    let mut node = start_first_node(|_| {});
     let token = block_on(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
     node.close();
     // The same CA, but rows from before the token was created.
@@ -78,8 +80,8 @@ fn token_missing_from_the_store_is_unknown() {
 }
 
 #[test]
-fn used_token_stays_used_after_a_restart() {
-    let mut node = founder(|_| {});
+fn used_token_is_rejected_after_a_restart() {
+    let mut node = start_first_node(|_| {});
     let token = block_on(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
     let dir = tempfile::tempdir().expect("directory");
     identity::join(dir.path(), &token.to_string(), free_address()).expect("join");
@@ -93,7 +95,7 @@ fn used_token_stays_used_after_a_restart() {
 
 #[test]
 fn open_fails_on_locked_data_missing_identity_or_busy_port() {
-    let node = founder(|_| {});
+    let node = start_first_node(|_| {});
     let second = Cluster::open(config(node.dir.path(), free_address()), common::Counter::default());
     assert!(matches!(second.err(), Some(OpenError::Locked(_))));
     let empty = tempfile::tempdir().expect("directory");
@@ -108,10 +110,10 @@ fn open_fails_on_locked_data_missing_identity_or_busy_port() {
 
 #[test]
 fn certificate_from_another_cluster_is_rejected() {
-    let ours = founder(|_| {});
+    let ours = start_first_node(|_| {});
     // Member 2 of another cluster, which believes that member 1 of its cluster is at our address.
-    let mut theirs = founder(|_| {});
-    let mut foreign = joiner(theirs.cluster());
+    let mut theirs = start_first_node(|_| {});
+    let mut foreign = prepare_joining_node(theirs.cluster());
     theirs.close();
     let mut moved = ours;
     moved.close();
@@ -145,7 +147,7 @@ fn removed_node_cannot_return_and_its_number_is_not_reused() {
     assert_eq!(nodes[0].cluster().members().len(), 2);
     let unknown = block_on(nodes[1].cluster().remove(9));
     assert!(unknown.is_err());
-    let mut late = joiner(nodes[1].cluster());
+    let mut late = prepare_joining_node(nodes[1].cluster());
     assert_eq!(late.dir.path().join("identity").exists().then_some(()), Some(()), "any member admits");
     late.open(|_| {});
     wait("the new node is a voter", || {

@@ -61,7 +61,7 @@ fn node_restored_from_a_stale_copy_cannot_form_a_quorum() {
         let is_data_lost = matches!(error, Some(OpenError::FencedOff(FenceReason::DataLost { .. })));
         assert!(is_data_lost, "{error:?}");
     }
-    // The node that lacks the entry cannot form a quorum with it.
+    // The third node lacks the entry, and must not be able to form a quorum with the restored node.
     nodes[leader].close();
     nodes[other].open(|_| {});
     let survivor = nodes[other].cluster();
@@ -95,14 +95,14 @@ fn stale_copy_of_the_same_incarnation_is_detected() {
 
 #[test]
 fn peers_detect_data_loss_of_a_restored_founder() {
-    let founder = common::founder(|_| {});
+    let founder = common::start_first_node(|_| {});
     let mut founder = founder;
     write(founder.cluster(), "alone");
     founder.close();
     let backup = tempfile::tempdir().expect("temporary directory");
     copy_dir(founder.dir.path(), backup.path());
     founder.open(|_| {});
-    let mut others: Vec<_> = (0..2).map(|_| common::joiner(founder.cluster())).collect();
+    let mut others: Vec<_> = (0..2).map(|_| common::prepare_joining_node(founder.cluster())).collect();
     others.iter_mut().for_each(|node| node.open(|_| {}));
     wait("all nodes are voters", || common::voters(founder.cluster()) == 3);
     write(founder.cluster(), "together");
@@ -129,7 +129,7 @@ fn lost_store_is_not_replaced_by_an_empty_one() {
 
 #[test]
 fn stale_store_is_rejected_at_every_start() {
-    let mut node = common::founder(|_| {});
+    let mut node = common::start_first_node(|_| {});
     node.close();
     let backup = tempfile::tempdir().expect("temporary directory");
     copy_dir(&node.dir.path().join("store"), backup.path());
@@ -154,7 +154,7 @@ fn node_rejoins_after_all_its_peers_were_replaced() {
     write(nodes[0].cluster(), "before");
     nodes[2].close();
     for old in 0..2 {
-        let mut fresh = common::joiner(nodes[1].cluster());
+        let mut fresh = common::prepare_joining_node(nodes[1].cluster());
         fresh.open(|_| {});
         nodes.push(fresh);
         // The removal below is checked on node 4, whose view is empty until it has the log.
@@ -179,7 +179,7 @@ fn node_rejoins_after_all_its_peers_were_replaced() {
 }
 
 #[test]
-fn nodes_started_together_confirm_each_other() {
+fn cluster_recovers_when_all_nodes_restart_together() {
     let mut nodes = cluster_of(3, |_| {});
     for round in 0..3 {
         write(nodes[0].cluster(), &format!("round-{round}"));

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use strowger_cluster::{Cluster, limits};
-use strowger_kit::cluster::{block_on, founder, write};
+use strowger_kit::cluster::{block_on, start_first_node, write};
 use strowger_port::Table;
 
 fn is_stored(cluster: &Cluster, key: &str) -> bool {
@@ -13,7 +13,7 @@ fn is_stored(cluster: &Cluster, key: &str) -> bool {
 
 #[test]
 fn buffered_rows_are_flushed_when_needed() {
-    let mut node = founder(|_| {});
+    let mut node = start_first_node(|_| {});
     let cluster = node.cluster();
     // The first write may share a batch with the bootstrap entries, which are never buffered.
     write(cluster, "first");
@@ -41,7 +41,7 @@ fn buffered_rows_are_flushed_when_needed() {
 
 #[test]
 fn buffered_entries_are_applied_once_after_a_crash() {
-    let mut node = founder(|_| {});
+    let mut node = start_first_node(|_| {});
     for command in ["public", "private-1", "private-2"] {
         write(node.cluster(), command);
     }

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use strowger_cluster::identity::{self, CaStep};
 use strowger_cluster::{CaError, JoinError};
-use strowger_kit::cluster::{Node, block_on, cluster_of, founder, free_address, joiner, voters, wait, write};
+use strowger_kit::cluster::{
+    Node, block_on, cluster_of, free_address, prepare_joining_node, start_first_node, voters, wait, write,
+};
 
 const STAGE: CaStep = CaStep::Stage { days: 365, admin_renewals: 0 };
 
-/// Takes a step as soon as all members respond.
-fn step(node: &Node, step: CaStep) {
+/// Runs a CA rotation step, retrying until all members respond.
+fn run_step(node: &Node, step: CaStep) {
     wait("all members respond", || match block_on(node.cluster().rotate_ca(step, false)) {
         Ok(()) => true,
         Err(CaError::Waiting(_)) => false,
@@ -26,11 +28,11 @@ fn identity_file(node: &Node) -> PathBuf {
 #[test]
 fn rotation_resumes_after_a_crash_and_retires_the_old_ca() {
     let mut nodes = cluster_of(3, |_| {});
-    step(&nodes[1], STAGE);
+    run_step(&nodes[1], STAGE);
     let staged = fs::read(identity_file(&nodes[2])).expect("readable");
-    step(&nodes[1], CaStep::Activate);
+    run_step(&nodes[1], CaStep::Activate);
 
-    // As if node 3 had crashed before it stored the step.
+    // Simulate node 3 crashing before it stored the activation step.
     nodes[2].close();
     fs::write(identity_file(&nodes[2]), &staged).expect("writable");
     let refused = block_on(nodes[1].cluster().rotate_ca(CaStep::Retire, true));
@@ -38,7 +40,7 @@ fn rotation_resumes_after_a_crash_and_retires_the_old_ca() {
     nodes.iter_mut().for_each(Node::close);
     nodes.iter_mut().for_each(|node| node.open(|_| {}));
     wait("node 3 catches up", || nodes[2].cluster().keyring().identity().cas().version == 2);
-    step(&nodes[2], CaStep::Retire);
+    run_step(&nodes[2], CaStep::Retire);
     write(nodes[2].cluster(), "rotated");
 
     // Node 3 trusts both CAs and signs with the old one, so only its peers can reject the connection.
@@ -54,7 +56,7 @@ fn rotation_resumes_after_a_crash_and_retires_the_old_ca() {
 
 #[test]
 fn nodes_join_during_a_rotation() {
-    let first = founder(|_| {});
+    let first = start_first_node(|_| {});
     let invite = || {
         let token = block_on(first.cluster().invite(None, Duration::from_secs(600)));
         token.expect("invite").to_string()
@@ -65,14 +67,14 @@ fn nodes_join_during_a_rotation() {
     };
     let key = first.cluster().keyring().identity().derive_key("secrets");
     let before = [invite(), invite()];
-    step(&first, STAGE);
+    run_step(&first, STAGE);
     let during = invite();
-    let mut second = joiner(first.cluster());
+    let mut second = prepare_joining_node(first.cluster());
     let refused = block_on(first.cluster().rotate_ca(CaStep::Activate, false));
     assert_eq!(refused, Err(CaError::Unstarted(vec![2])));
     second.open(|_| {});
     wait("the second node is a voter", || voters(second.cluster()) == 2);
-    step(&second, CaStep::Activate);
+    run_step(&second, CaStep::Activate);
 
     join(&before[0]).expect("the previous CA is still trusted");
     wait("the forced step succeeds", || block_on(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use strowger_cluster::cluster::PeerHandler;
 use strowger_cluster::{CallError, Liveness, RequestPriority, limits};
 use strowger_kit::cluster as common;
-use strowger_kit::cluster::{Node, block_on, cluster_of, founder, leader_of, rows, wait, write};
+use strowger_kit::cluster::{Node, block_on, cluster_of, leader_of, rows, start_first_node, wait, write};
 use strowger_port::{Outcome, Proposer, RequestId};
 
 #[test]
@@ -30,12 +30,12 @@ fn proposals_from_any_node_replicate_to_all() {
 #[test]
 fn live_learner_of_a_single_voter_is_not_declared_dead() {
     let learners = |config: &mut strowger_cluster::ClusterConfig| config.promote = false;
-    let node = founder(learners);
-    let mut learner = common::joiner(node.cluster());
+    let node = start_first_node(learners);
+    let mut learner = common::prepare_joining_node(node.cluster());
     learner.open(learners);
     let alive = |peer| matches!(node.cluster().liveness(peer), Liveness::Alive { .. });
     wait("the learner is alive and has a lease", || alive(2) && learner.cluster().lease_valid());
-    // Longer than the time for which a lease of an earlier leader would protect it.
+    // Check for longer than the grace period that covers leases granted by an earlier leader.
     let until = std::time::Instant::now() + Duration::from_millis(1_500);
     while std::time::Instant::now() < until {
         assert!(alive(2), "{:?}", node.cluster().liveness(2));
@@ -47,7 +47,7 @@ fn live_learner_of_a_single_voter_is_not_declared_dead() {
 
 #[test]
 fn node_keeps_its_data_after_a_restart_at_a_new_address() {
-    let mut node = founder(|_| {});
+    let mut node = start_first_node(|_| {});
     write(node.cluster(), "kept=1");
     let (incarnation, id) = (node.cluster().incarnation(), node.cluster().cluster_id());
     node.close();

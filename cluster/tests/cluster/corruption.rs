@@ -67,7 +67,7 @@ pub fn scrub(cluster: &Cluster) -> Result<(), StoreError> {
 
 #[test]
 fn scrub_does_not_fence_a_node_that_quorum_depends_on() {
-    let mut node = common::founder(|_| {});
+    let mut node = common::start_first_node(|_| {});
     write(node.cluster(), "victim=precious");
     scrub(node.cluster()).expect("intact");
     node.close();
@@ -79,7 +79,7 @@ fn scrub_does_not_fence_a_node_that_quorum_depends_on() {
 
 #[test]
 fn bit_flip_in_the_log_is_reported_at_startup() {
-    let mut node = common::founder(|_| {});
+    let mut node = common::start_first_node(|_| {});
     write(node.cluster(), "entry");
     node.close();
     flip_bit(node.dir.path(), "raft", b"l");

@@ -1,5 +1,5 @@
-//! A build that is too old for a committed entry halts before it, and a newer one resumes from there with the same
-//! data. Builds that define the open level differently reject each other.
+//! A build that is too old for a committed entry halts before applying it, and a newer build resumes from there with
+//! the same data. Development builds that define the unreleased feature level differently reject each other.
 
 use strowger_cluster::{ClusterConfig, FenceReason, OpenError};
 use strowger_kit::cluster::{Counter, Node, block_on, cluster_of, leader_of, rows, wait, write};
@@ -84,7 +84,7 @@ fn older_build_rejects_a_newer_snapshot() {
     wait("the node catches up", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
 }
 
-fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
+fn with_fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
     move |config| {
         config.build.version = format!("dev+{name}");
         config.build.fingerprint = Some(name.to_owned());
@@ -97,12 +97,12 @@ fn is_incompatible(node: &Node) -> bool {
 
 #[test]
 fn incompatible_build_gets_no_entries_until_replaced() {
-    let mut nodes = cluster_of(3, fingerprint("a"));
+    let mut nodes = cluster_of(3, with_fingerprint("a"));
     let leader = leader_of(&nodes);
     let mismatched = (leader + 1) % 3;
     nodes[mismatched].close();
     write(nodes[leader].cluster(), "meanwhile");
-    nodes[mismatched].open(fingerprint("b"));
+    nodes[mismatched].open(with_fingerprint("b"));
     wait("the node is rejected", || is_incompatible(&nodes[mismatched]));
     wait("the leader reports the incompatible build", || {
         let refused = nodes[leader].cluster().incompatible_nodes();
@@ -111,18 +111,18 @@ fn incompatible_build_gets_no_entries_until_replaced() {
     write(nodes[leader].cluster(), "after");
     assert!(!rows(nodes[mismatched].cluster()).contains_key("meanwhile"));
     nodes[mismatched].close();
-    nodes[mismatched].open(fingerprint("a"));
+    nodes[mismatched].open(with_fingerprint("a"));
     wait("the node catches up", || rows(nodes[mismatched].cluster()).contains_key("after"));
     assert_eq!(nodes[leader].cluster().incompatible_nodes(), []);
 }
 
 #[test]
 fn majority_build_wins_after_a_full_restart() {
-    let mut nodes = cluster_of(3, fingerprint("a"));
+    let mut nodes = cluster_of(3, with_fingerprint("a"));
     write(nodes[0].cluster(), "before");
     nodes.iter_mut().for_each(Node::close);
     for (node, name) in nodes.iter_mut().zip(["a", "b", "b"]) {
-        node.open(fingerprint(name));
+        node.open(with_fingerprint(name));
     }
     wait("the node with the old build is rejected", || is_incompatible(&nodes[0]));
     wait("the others serve", || nodes[1].cluster().lease_valid());

@@ -157,9 +157,9 @@ pub(super) fn answered(leg: LegId) -> Observation {
     }
 }
 
-/// A request that reaches an operation without changing anything but agent a1.
-fn request(values: &Values, operation: &'static Operation) -> (String, Value) {
-    // Each section has its own policy.
+/// Builds a path and body that reach an operation's handler without changing anything except agent a1.
+fn harmless_request(values: &Values, operation: &'static Operation) -> (String, Value) {
+    // Each site section has its own access policy, so use a name that is not a section.
     if operation.path.contains("{section}") {
         return (operation.path.replace(['{', '}'], ""), json!({}));
     }
@@ -202,7 +202,7 @@ async fn permission_table_is_enforced_for_every_role() {
             let is_open = operation.path == "/metrics";
             let is_hidden =
                 ["customer show", "customer visit"].contains(&operation.name) && scope != AccessScope::Everything;
-            let (path, body) = request(&values, operation);
+            let (path, body) = harmless_request(&values, operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
             let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);
             let label = format!("{params} {} {path} {:?}", operation.method, operation.command);
@@ -215,7 +215,7 @@ async fn permission_table_is_enforced_for_every_role() {
         }
     }
     for operation in permissions::all().filter(|operation| operation.path != "/metrics") {
-        let (path, body) = request(&values, operation);
+        let (path, body) = harmless_request(&values, operation);
         let (status, code) = bench.status("wrong", operation.method, &path, &body).await;
         assert_eq!((status, code.as_str()), (401, "SW0601"), "{path}");
     }
@@ -229,7 +229,7 @@ async fn permission_table_is_enforced_for_every_role() {
 }
 
 #[test]
-fn only_agent_role_has_own_grants() {
+fn only_agent_role_has_self_scoped_grants() {
     for operation in permissions::all() {
         for role in [Role::Supervisor, Role::Reader] {
             assert_ne!(operation.grant(role), Grant::Own, "{operation:?}");

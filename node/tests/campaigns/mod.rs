@@ -77,7 +77,8 @@ async fn campaign_bench_with(extra: &str) -> Bench {
     bench
 }
 
-/// A dry run matches one of two customers and creates nothing. An import then lists that customer once.
+/// Checks that a dry run matches one of the two customers and creates no task, then imports that customer twice and
+/// checks that they are listed once.
 async fn fill_list(bench: &Bench) {
     let dry_run = bench.get(&format!("{CAMPAIGN}/try")).await;
     let counts = ["customers", "found", "callable"].map(|name| dry_run[name].as_u64());
@@ -139,7 +140,7 @@ async fn reschedule_task_to_now(bench: &Bench) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn customer_is_listed_called_and_opts_out() {
+async fn campaign_lists_and_dials_customer_who_then_opts_out() {
     let bench = campaign_bench().await;
     fill_list(&bench).await;
     let agent = bench.token(json!({"role": "agent", "agent": "d1"})).await;

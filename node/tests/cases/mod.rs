@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::access::STATIC_AGENT;
 use super::{Bench, SITE, bench, text_at, upload};
 
-/// An outcome that opens a complaint unless the agent has entered one.
+/// An outcome that opens a complaint case, unless the agent has already entered one.
 const OUTCOMES: &str = "[[outcome]]\nname = \"complaint\"\ncase = \"complaint\"\n";
 
 /// Connects agent c1 to Ann.
@@ -105,7 +105,7 @@ async fn invalid_case_requests_are_rejected_without_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn opening_runs_actions_unless_the_request_skips_them() {
+async fn opening_a_case_runs_its_actions_unless_skipped() {
     let bench = bench().await;
     let kind = "[[case]]\nname = 'repair'\nactions = [{name = 'park', on = 'opened', state = 'waiting'}]\n";
     let site = upload(&format!("{SITE}{kind}"), &[], false);

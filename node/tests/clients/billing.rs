@@ -1,4 +1,5 @@
-//! Conversations are billed to the client that owned their queue, whatever happens to the queue later.
+//! Conversations are billed to the client that owned their queue at the time, even if the queue is later moved or
+//! renamed.
 
 use serde_json::{Value, json};
 
@@ -47,7 +48,7 @@ async fn assert_handled(bench: &Bench, expected: [u64; 2]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn interval_is_split_exactly_between_queue_owners() {
+async fn billing_interval_is_split_exactly_between_queue_owners() {
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let extra = EXTRA_CONFIG.replace("ADDRESS", &endpoint.local_addr().expect("bound").to_string());
     let bench = Bench::with_two_clients(&extra, FILES).await;

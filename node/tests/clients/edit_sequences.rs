@@ -1,4 +1,5 @@
-//! Seeded sequences of a supervisor's edits, rollbacks and forwards, on the real policy and state machine.
+//! Randomised privilege escalation test: applies seeded sequences of a supervisor's site edits, rollbacks and call
+//! forwards, using the real access policy and state machine.
 
 use std::sync::Arc;
 
@@ -102,7 +103,8 @@ fn parse_site(text: &str) -> Option<(Arc<Site>, String)> {
 }
 
 impl Run {
-    /// Leaves a private voicemail at 1011, and creates an unscoped, a queue-scoped or a client's supervisor.
+    /// Leaves a private voicemail in mailbox 1011, and creates a supervisor token. The seed determines whether it is
+    /// unscoped, scoped to a queue or scoped to a client.
     fn new(seed: u64) -> Self {
         let first = parse_site(SITE).expect("a valid site");
         let mut world = World::with_site(Site::clone(&first.0));
@@ -186,7 +188,7 @@ impl Run {
     }
 
     /// True if a call to this number reaches a trunk or, for a scoped supervisor, the other client.
-    fn escapes(&mut self, number: &str) -> bool {
+    fn call_escapes_scope(&mut self, number: &str) -> bool {
         let Reply::Call { call, .. } = self.world.invite_at(1, "1003", number) else {
             return false;
         };
@@ -199,7 +201,7 @@ impl Run {
             || self.is_scoped() && row.queue_entry.is_some_and(|queue_entry| queue_entry.queue.as_str() == "other")
     }
 
-    /// A privilege that the supervisor did not have at the start.
+    /// Describes any privilege that the supervisor has gained since the start.
     fn escalation(&mut self) -> Option<&'static str> {
         let (site, mailbox) = (Arc::clone(&self.versions.last()?.0), (tenant(), "1011".into()));
         let scoped_agents = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));
@@ -214,7 +216,7 @@ impl Run {
         {
             Some("someone else's extension or queue")
         } else {
-            self.escapes("4008").then_some("an external or foreign destination")
+            self.call_escapes_scope("4008").then_some("an external or foreign destination")
         }
     }
 }
@@ -232,7 +234,7 @@ fn permitted_edits_never_escalate_supervisor_privileges() {
             }
         }
         accepted += applied.len();
-        forwarded += usize::from(run.escapes("1001"));
+        forwarded += usize::from(run.call_escapes_scope("1001"));
     }
     assert!(accepted > 400, "only {accepted} steps were permitted");
     assert!(forwarded > 5, "direct calls are still forwarded");

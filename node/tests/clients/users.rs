@@ -55,7 +55,7 @@ async fn scope_change_ends_sessions_and_keeps_password() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reused_queue_name_needs_an_explicit_grant() {
+async fn reused_queue_name_requires_explicit_grant() {
     let spare = "[[queue]]\nname = \"spare\"\n";
     let bench = &Bench::with_two_clients(spare, &[]).await;
     enrol(bench, json!({"name": "sue", "role": "reader", "queues": ["spare"]})).await;

@@ -1,5 +1,5 @@
-//! Agent desktop operations on the current customer, through the API: purchases in the screen pop, missing key fields,
-//! leads and case drafts.
+//! Tests of the agent desktop's API for the customer on the current call: purchases in the screen pop, missing key
+//! fields, leads and case drafts.
 
 use serde_json::{Value, json};
 
@@ -62,7 +62,7 @@ async fn desk(bench: &Bench, token: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agent_can_set_only_key_fields() {
+async fn agent_can_set_only_key_customer_fields() {
     let (bench, call) = connected_call().await;
     let agent = bench.token(json!({"role": "agent", "agent": "c1"})).await;
     let other_agent = bench.token(json!({"role": "agent", "agent": "a1"})).await;

@@ -73,7 +73,7 @@ async fn pause_of_all_queues_is_limited_to_token_scope() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sent_dtmf_is_absent_from_audit_log_and_call() {
+async fn sent_dtmf_is_not_exposed_in_audit_log_or_call_list() {
     let (bench, ann) = start().await;
     let call = connect(&bench, "1900", false).await;
     let dtmf = json!({"type": "call_dtmf", "call": call.to_string(), "digits": "47*11#"});
@@ -107,7 +107,7 @@ async fn desk_shows_dialled_customer_number() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_desk_lists_a_waiting_call() {
+async fn desk_lists_waiting_call() {
     let (bench, ann) = start().await;
     connect(&bench, "1900", false).await;
     let second = bench.call_to("1900").await;

@@ -27,7 +27,7 @@ queues = ["billing"]
 "#;
 
 /// Agent c1 on a call for the client acme, with the tokens of c1 and jw.
-async fn on_call() -> (Bench, CallId, String, String) {
+async fn bench_with_connected_call() -> (Bench, CallId, String, String) {
     let bench = bench().await;
     let site = format!("{SITE}{STATIC_AGENT}{EXTRA_CONFIG}")
         .replace("name = \"main\"\n", "name = \"main\"\nclient = \"acme\"\n");
@@ -50,7 +50,7 @@ fn ids(found: &Value) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn customer_search_is_audited_and_limited_to_the_client() {
-    let (bench, id, agent_token, colleague) = on_call().await;
+    let (bench, id, agent_token, colleague) = bench_with_connected_call().await;
     for (id, client) in [("C1", Some("acme")), ("C2", Some("zeta")), ("C3", None)] {
         let profile = json!({"name": "Ann Lee", "client": client});
         let put = bench.request("PUT", &format!("/v1/customers/{id}"), Some(&profile)).await;
@@ -85,7 +85,7 @@ async fn customer_search_is_audited_and_limited_to_the_client() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn consult_is_shown_until_the_transfer_completes() {
-    let (bench, id, agent_token, colleague) = on_call().await;
+    let (bench, id, agent_token, colleague) = bench_with_connected_call().await;
     let (call, directory) = (id.to_string(), "/v1/desk/directory?q=jurgen");
     let found = get_as(&bench, &agent_token, directory).await;
     assert_eq!(found["total"], 1, "{found}");

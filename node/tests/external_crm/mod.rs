@@ -236,7 +236,7 @@ async fn sql_connector_writes_calls_to_table_or_csv() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
+async fn unique_violation_is_dead_lettered_but_duplicate_delivery_is_not() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let section = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n";

@@ -11,7 +11,7 @@ use super::{Bench, SITE, bench_with, text_at, upload};
 
 const DEVICE: &str = "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.0.0.60:5080\"\nqualify_s = 0\n";
 
-/// Commands of the kind `failing` are not applied, as if the node had crashed before them.
+/// Starts a node on which commands of the kind `failing` are never applied, as if it had crashed just before them.
 async fn start(failing: &'static str) -> Bench {
     let bench = bench_with(Some(Arc::new(move |step: &Step| assert_ne!(step.kind, failing)))).await;
     let (status, _, text) =
@@ -26,7 +26,8 @@ async fn send_as(bench: &Bench, token: &str, key: &str, request: &str, body: &Va
     bench.request_as(Some(&headers), method, path, Some(body)).await
 }
 
-/// Sends a request three times concurrently and once more, and returns the response that all must share.
+/// Sends a request three times concurrently and then once more, asserts that all responses are identical, and returns
+/// that response.
 async fn send_repeatedly(bench: &Bench, request: &str, body: Value) -> Value {
     let send = || send_as(bench, &bench.token, request, request, &body);
     let concurrent = join_all([send(), send(), send()]).await;
@@ -80,17 +81,17 @@ async fn assert_writes_run_once(bench: &Bench) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn repeats_return_the_first_response() {
+async fn retried_requests_return_the_first_response() {
     Box::pin(assert_writes_run_once(&start("").await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn repeats_resume_when_no_response_was_stored() {
+async fn retried_requests_resume_if_no_response_was_stored() {
     Box::pin(assert_writes_run_once(&start("command CompleteRequest").await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn key_belongs_to_one_token_and_one_request() {
+async fn idempotency_key_is_bound_to_token_and_request() {
     let bench = start("").await;
     let (_, other, _) = bench.request("POST", "/v1/tokens", Some(&json!({"role": "admin"}))).await;
     let (admin, long) = (bench.token.as_str(), "k".repeat(256));

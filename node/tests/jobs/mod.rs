@@ -115,7 +115,7 @@ async fn failures_are_listed_and_resolved_by_filter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn successor_does_not_repeat_a_claimed_job() {
+async fn restarted_runner_does_not_repeat_claimed_job() {
     let bench = Bench::with_two_clients("", &[]).await;
     let queue = ScriptedQueue::new(&["hangs"], 600);
     let start = || tokio::spawn(strowger_background::jobs::run(Arc::clone(&bench.context), Arc::clone(&queue)));

@@ -1,4 +1,4 @@
-//! Incremental updates converge on the full lists, carry only changes, and stay in scope.
+//! Tests that incremental list updates converge on the full lists, carry only changes, and respect the token's scope.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -27,7 +27,8 @@ impl LiveList {
         body
     }
 
-    /// Polls until the data is newer than this call, compares it with the full list, and returns the IDs received.
+    /// Polls until the server's data is at least as recent as the start of polling, asserts that the copy equals the
+    /// full list, and returns the IDs received.
     async fn catch_up(&mut self, bench: &Bench) -> Vec<String> {
         let (field, key) = match self.list {
             "board" => ("queues", "/name"),
@@ -74,7 +75,7 @@ async fn post(bench: &Bench, path: &str, body: Value) {
     assert_eq!(status, 200, "{text}");
 }
 
-/// Applies a site with agents up to `last_agent`, which may be more than one refresh covers.
+/// Applies a site with agents `s001` to `last_agent`, which may be more agents than one refresh covers.
 async fn apply(bench: &Bench, last_agent: &str) {
     let site = format!(
         "{SITE}[[queue]]\nname = 'sales'\n[[agent]]\nrange = 's001-{last_agent}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\nqueues = ['sales']\n"
@@ -105,7 +106,7 @@ async fn live_agent_list_tracks_changes_within_scope() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_updates_only_its_queue_and_its_scope() {
+async fn call_updates_only_live_lists_of_its_queue_and_scope() {
     let bench = bench().await;
     apply(&bench, "s002").await;
     let token = bench.token(json!({"role": "supervisor", "queues": ["sales"]})).await;

@@ -1,4 +1,5 @@
-//! A bulk request checks the scope of each item, which the generated requests cannot nest.
+//! Tests that a bulk request checks the scope of each item. The generated requests cannot cover this, because they do
+//! not build nested items.
 
 use serde_json::json;
 
@@ -6,7 +7,7 @@ use super::fixture::Fixture;
 use super::portal::{get, send};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bulk_request_changes_only_conversations_in_scope() {
+async fn bulk_request_changes_only_conversations_in_scope() {
     let fixture = &Fixture::seed("").await;
     let (in_scope, other) = (&fixture.variables[0], &fixture.variables[1]);
     let (id, foreign) = (in_scope.get("interaction"), other.get("interaction"));

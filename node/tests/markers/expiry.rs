@@ -16,11 +16,11 @@ use super::fixture::Fixture;
 use super::snapshot::{RawRow, Snapshot};
 use super::{SUBJECT, assert_none};
 
-/// Enough sweeps to clear any backlog of the fixture.
+/// Enough retention sweeps to delete all expired rows in the fixture.
 const SWEEPS: u64 = 10;
 const HOUR_MS: u64 = DAY_MS / 24;
 
-/// Runs on a copy of the rows, on virtual time.
+/// Asserts that each table's rows expire on time. Runs on a copy of the rows, in virtual time.
 pub(super) fn assert_expiry(fixture: &Fixture) {
     let planted = fixture.snapshot();
     let mut checkpoints = BTreeMap::<u64, Vec<(Table, bool)>>::new();
@@ -37,7 +37,7 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
     for (at, expectations) in checkpoints {
         current = current.after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_INTERVAL_MS, Command::Tick)));
         for (table, is_retained) in expectations {
-            let rows: Vec<_> = planted.rows(table).filter(|row| is_ageing(&planted, row)).collect();
+            let rows: Vec<_> = planted.rows(table).filter(|row| is_subject_to_retention(&planted, row)).collect();
             if rows.is_empty() {
                 errors.push(format!("{table:?} has no row that expires: extend plant.txt"));
             }
@@ -51,7 +51,7 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
     assert_none(errors);
 }
 
-/// How long a row may outlast its period.
+/// How long a row may remain after its retention period has ended.
 fn granularity_ms(table: Table) -> u64 {
     match table {
         // These are stored by the week and by the day.
@@ -61,15 +61,15 @@ fn granularity_ms(table: Table) -> u64 {
     }
 }
 
-/// False for the rows to which their table's period does not apply.
-fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
+/// False for rows that are not subject to their table's retention period.
+fn is_subject_to_retention(planted: &Snapshot, row: &RawRow<'_>) -> bool {
     match row.table {
-        // A task ages from its completion, and a version from its replacement.
+        // Retention starts when a task is completed, and when a history version is replaced.
         Table::Task => row.text().contains("-dropped-x"),
         Table::History => planted
             .rows(Table::HistoryByAge)
             .any(|index| keys::parse_by_age(index.key).is_some_and(|aged| aged.2 == row.key)),
-        // Voicemail audio has the mailbox's period.
+        // Voicemail audio follows the mailbox's retention period instead.
         Table::Recording => RECORDING.decode(row.key, row.value).is_some_and(|row| !row.is_message),
         // An import's totals are retained.
         Table::CustomerImport => row.identifies(&SUBJECT),

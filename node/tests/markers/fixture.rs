@@ -25,7 +25,7 @@ use crate::{Bench, bench, upload};
 pub(super) struct Variables(BTreeMap<String, String>);
 
 impl Variables {
-    /// `#name` gives an ID or phone number as it is stored.
+    /// A variable's value. With a `#` prefix, an ID or phone number is returned in its stored, numeric form.
     pub fn get(&self, name: &str) -> String {
         let Some(name) = name.strip_prefix('#') else {
             return self.0.get(name).unwrap_or_else(|| panic!("plant.txt does not set <{name}>")).clone();
@@ -66,7 +66,7 @@ impl Fixture {
     /// Seeds the marked data on a site with these additional sections.
     pub async fn seed(sections: &str) -> Self {
         let bench = bench().await;
-        crate::tts::install(&bench);
+        crate::tts::install_mock_tts(&bench);
         let now = bench.context.now();
         let variables = PEOPLE.iter().zip(1..).map(|(person, n): (_, u8)| {
             let pairs = json!({
@@ -83,7 +83,7 @@ impl Fixture {
         let mut fixture = Self { bench, variables, site, started_at: now.0 };
         fixture.apply(&fixture.site).await;
         fixture.run_script().await;
-        // A job raises the alarms of help requests.
+        // Help request alarms are raised by a background job, so wait for them.
         let raised = fixture.bench.context.until(|state| {
             PEOPLE.iter().all(|person| state.alarms.values().any(|alarm| alarm.what.contains(person.mention)))
         });
@@ -259,7 +259,7 @@ impl Fixture {
     pub async fn send(&self, token: &str, request: &Request) -> (u16, String) {
         let Request { method, path, body, .. } = request;
         let body = body.as_str().map_or_else(|| body.to_string(), str::to_owned);
-        // With HTTP/1.0 the body is not chunked. With a host name, metrics need a token.
+        // HTTP/1.0 avoids a chunked response. A non-loopback `Host` makes `/metrics` require a token.
         let message = format!(
             "{method} {path} HTTP/1.0\r\nHost: pbx.invalid\r\nAuthorization: Bearer {token}\r\n\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",

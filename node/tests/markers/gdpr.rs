@@ -1,4 +1,5 @@
-//! The declarations match the stored rows, and the access export and erasure cover them.
+//! Tests that the table declarations match the stored rows, and that the subject access export and erasure cover every
+//! declared table.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,9 +44,10 @@ async fn stored_rows_match_table_declarations() {
         match (declared.personal_data(), rows().find(|row| row.identifies(&SUBJECT))) {
             (PersonalData::None, Some(row)) => errors.push(format!("undeclared personal data in {row}")),
             (PersonalData::None, None) | (_, Some(_)) => {}
-            // A row of IDs or hashes cannot hold a marker, but references a seeded parent.
+            // A row that holds only IDs or hashes cannot contain a marker; it is enough that it references a seeded
+            // parent.
             (PersonalData::Derived, None) if has_client => {}
-            // Encrypted; the idempotency tests erase it.
+            // These rows are encrypted; the idempotency tests cover their erasure.
             (PersonalData::Derived, None) if table == Table::Idempotency => {}
             // These hashes span clients and outlive their tasks, so they have no parent.
             (PersonalData::Derived, None) if table == Table::AttemptLog && rows().next().is_some() => {}
@@ -71,22 +73,22 @@ async fn export_expiry_and_erasure_follow_the_declarations() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn erasure_and_merge_reach_the_reporting_database() {
-    use crate::reporting_feed::{assert_exact, is_on_disk};
+    use crate::reporting_feed::{assert_matches_backfill, is_on_disk};
     let fixture = Fixture::seed("").await;
     let (context, analytics) = (&fixture.bench.context, &fixture.bench.context.analytics);
-    assert_exact(context, analytics, "planted");
+    assert_matches_backfill(context, analytics, "planted");
     fixture.end_live_calls().await;
     let [customer, unit] = ["customer", "unit"].map(|name| fixture.variables[2].get(name));
     let (path, body) = (format!("/v1/customers/{customer}/merge"), json!({"into": format!("{unit}-other")}));
     let (status, _, text) = fixture.bench.request("POST", &path, Some(&body)).await;
     assert_eq!(status, 200, "{text}");
-    assert_exact(context, analytics, "merged");
+    assert_matches_backfill(context, analytics, "merged");
     assert!(is_on_disk(analytics, SUBJECT.marker));
     erase(&fixture).await;
     let applied = *context.cluster.applied().borrow();
     analytics.purge(applied).await.expect("purged");
     assert!(!is_on_disk(analytics, SUBJECT.marker) && is_on_disk(analytics, THIRD_PARTY.marker));
-    assert_exact(context, analytics, "erased");
+    assert_matches_backfill(context, analytics, "erased");
 }
 
 /// The export has all of the subject's markers, and no other person's.

@@ -13,7 +13,7 @@ use super::requests::{Request, Template, Values, items};
 use super::snapshot::Snapshot;
 use super::{PEOPLE, SUBJECT, assert_none};
 
-/// Serves both clients, and is therefore hidden from both.
+/// An agent who serves both clients, and is therefore hidden from each client's users.
 const SHARED_AGENT: &str = "zorro";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -27,7 +27,7 @@ async fn every_request_is_valid_for_an_administrator() {
         for request in template.requests() {
             let (status, response) = fixture.send(token, &request).await;
             let is_expected = template.setting("$error").as_str().is_some_and(|error| response.contains(error));
-            // A conflict with an object's state comes after validation and lookup.
+            // A 409 also counts: a conflict with an object's state is detected only after validation and lookup.
             is_reached |= status < 300 || status == 409 || is_expected;
             let outcome = format!("{request}: {status} {response:.300}");
             if status >= 300 && ![404, 409].contains(&status) && !is_expected {
@@ -51,7 +51,7 @@ async fn no_operation_crosses_clients() {
     for principal in &mut principals {
         principal.hidden.push(SHARED_AGENT.to_owned());
     }
-    assert_none(walk(&fixture, &mut principals).await);
+    assert_none(check_all_operations(&fixture, &mut principals).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +65,9 @@ async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
         json!({"role": "team_lead", "teams": [format!("{agent}-team")]}),
         json!({"role": "supervisor", "queues": [queue]}),
     ];
-    assert_none(walk(&fixture, &mut scopes.map(|access| Principal::out_of_scope(&fixture, access))).await);
+    assert_none(
+        check_all_operations(&fixture, &mut scopes.map(|access| Principal::out_of_scope(&fixture, access))).await,
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,7 +83,7 @@ async fn no_operation_exposes_history_of_reused_agent_id() {
         scopes.map(|access| Principal { agent: agent.clone(), ..Principal::out_of_scope(&fixture, access) });
     // Sequentially, because the supervisor may remove the agent.
     for principal in principals.chunks_mut(1) {
-        assert_none(walk(&fixture, principal).await);
+        assert_none(check_all_operations(&fixture, principal).await);
     }
 }
 
@@ -121,14 +123,14 @@ async fn no_operation_reveals_masked_data() {
     });
     // A wallboard shows neither names nor content.
     principals[0].hidden.extend(PEOPLE.map(|person| person.marker.to_owned()));
-    assert_none(walk(&fixture, &mut principals).await);
+    assert_none(check_all_operations(&fixture, &mut principals).await);
     for principal in principals {
         assert!(principal.masked_responses >= 10, "{} received too few masked responses", principal.access);
     }
 }
 
 struct Principal {
-    /// The request for its token.
+    /// The request body that creates its token.
     access: Value,
     token: String,
     /// An agent in its scope.
@@ -216,7 +218,8 @@ impl Principal {
     /// Describes a change outside this principal's scope, if any.
     fn out_of_scope_change(&self, fixture: &Fixture, before: &Snapshot, after: &Snapshot) -> Option<String> {
         let mut idle = None;
-        // The first two also record rejected requests, and a job maintains the alarms. The site is compared by section.
+        // Audit and Reply also record rejected requests, and a background job updates Alarm. The site is compared
+        // separately, by section.
         let mut ignored = vec![Table::Audit, Table::Reply, Table::Alarm, Table::Site];
         if before.site != after.site {
             // Any new version recomputes all business hours.
@@ -296,11 +299,11 @@ fn log_index(fixture: &Fixture) -> u64 {
     fixture.bench.context.state.read().meta.index
 }
 
-async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
+async fn check_all_operations(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
     let mut errors = Vec::new();
     for principal in &mut *principals {
         principal.renew_token(fixture).await;
-        // The walk below checks that this role is refused the event stream.
+        // The `user` role has no event stream; the operations loop below checks that it is refused.
         if principal.access["role"] == "user" {
             continue;
         }

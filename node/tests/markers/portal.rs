@@ -41,7 +41,7 @@ async fn place_call(fixture: &Fixture, from: Caller, to: &str) -> CallId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn portal_user_sees_only_own_ownership_period() {
+async fn portal_user_sees_only_data_from_own_ownership_period() {
     let fixture = &Fixture::seed("[[mailbox]]\nextension = '1903'\n").await;
     let access = |name: &str| json!({"name": name, "role": "user", "extension": "1903"});
     let forward = format!("POST /v1/messages/{}/forward", fixture.variables[0].get("message"));

@@ -29,7 +29,7 @@ use super::snapshot::Snapshot;
 use super::{SUBJECT, THIRD_PARTY};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_index_agrees_with_the_store() {
+async fn indexed_search_matches_full_scan() {
     let fixture = Fixture::seed("[privacy]\nsupervisor = 'last 4'\n").await;
     fixture.end_live_calls().await;
     let progress = fixture.bench.context.analytics.catch_up(Duration::from_secs(60));
@@ -39,7 +39,7 @@ async fn the_index_agrees_with_the_store() {
     let stored = fixture.snapshot();
     assert_call_filters(&fixture, &stored);
     for seed in 0..3 {
-        assert_subjects(&stored, seed);
+        assert_index_finds_all_subject_rows(&stored, seed);
     }
 }
 
@@ -156,7 +156,8 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     assert!(index.is_available());
 }
 
-/// The fixture rows. With a seed other than 0, texts mention the subject at random, and CDRs are missing or erased.
+/// A copy of the fixture's rows. With a seed other than 0, random texts are changed to mention the subject, and random
+/// CDRs are dropped or marked as erased.
 fn randomised_rows(stored: &Snapshot, seed: u64) -> MemRows {
     const MENTIONS: [&str; 7] = [
         "+49 (0)30 9944-99 44",
@@ -191,8 +192,8 @@ fn randomised_rows(stored: &Snapshot, seed: u64) -> MemRows {
     rows
 }
 
-/// No row that the index skips belongs to the person, or would be changed by their erasure.
-fn assert_subjects(stored: &Snapshot, seed: u64) {
+/// Asserts that the index never skips a row that belongs to the person or that their erasure would change.
+fn assert_index_finds_all_subject_rows(stored: &Snapshot, seed: u64) {
     let (rows, site) = (randomised_rows(stored, seed), &*stored.site);
     let db = Rc::new(backfill(&rows, site).expect("backfilled database"));
     let mut customers = stored.rows(Table::Customer).filter_map(|row| decode_row::<Customer>(row.value));

@@ -1,4 +1,4 @@
-//! Saved reports on every reporting table expose exactly the rows that the scoped reader does.
+//! Tests that saved reports, on every reporting table, expose exactly the rows that the API's scoped reader does.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -23,7 +23,7 @@ use super::fixture::Fixture;
 const IDS: &str = "SELECT call_id FROM calls UNION SELECT conversation_id FROM conversations \
     UNION SELECT case_id FROM cases UNION SELECT lead_id FROM leads UNION SELECT review_id FROM reviews";
 
-async fn run(fixture: &Fixture, token: &str, report: &str) -> Vec<String> {
+async fn run_saved_report(fixture: &Fixture, token: &str, report: &str) -> Vec<String> {
     let path = format!("/v1/saved-reports/{report}");
     let (status, result, text) = fixture.bench.request_as(Some(token), "GET", &path, None).await;
     assert_eq!(status, 200, "{text}");
@@ -36,7 +36,7 @@ fn team_lead(fixture: &Fixture, person: usize) -> Value {
     json!({"role": "team_lead", "name": team, "teams": [team]})
 }
 
-/// Returns the number of visible rows.
+/// Asserts that the saved report and the scoped reader return the same IDs for a token. Returns their number.
 async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
     let context = &fixture.bench.context;
     let principal = context.authenticate(token).expect("a valid token");
@@ -48,17 +48,19 @@ async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
     ids.extend(reader.scan(vec![], None).map(|row: Case| row.id.to_string()));
     ids.extend(reader.scan(vec![], None).map(|row: Task| row.id.to_string()));
     ids.extend(reader.scan(vec![], None).map(|row: ScoreRow| row.review.to_string()));
-    assert_eq!(BTreeSet::from_iter(run(fixture, token, "ids").await), ids);
+    assert_eq!(BTreeSet::from_iter(run_saved_report(fixture, token, "ids").await), ids);
     ids.len()
 }
 
-/// Every value that a login sees. The SQL disguises nines, to get numbers past the response filter.
+/// Every value that a login can see through SQL. The query replaces each 9 with 九 so that the response filter cannot
+/// mask phone numbers, leaving only the SQL views' masking under test.
 async fn dump(fixture: &Fixture, access: Value) -> String {
     let token = fixture.bench.token(access).await;
-    run(fixture, &token, "dump").await.join("\n").replace('九', "9")
+    run_saved_report(fixture, &token, "dump").await.join("\n").replace('九', "9")
 }
 
-/// The HTML report would silently fall back to the CDRs if it could not read these.
+/// Asserts that the stored call digests are readable and match the CDRs. If they were unreadable, the HTML report would
+/// silently fall back to the CDRs.
 fn assert_digests_match_cdrs(fixture: &Fixture) {
     let context = &fixture.bench.context;
     let (db, rows) = (context.analytics.read().expect("open"), context.cluster.rows());

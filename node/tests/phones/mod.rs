@@ -68,7 +68,7 @@ fn new_phone(mac: &str, model: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_phone_gets_its_password_once() {
+async fn phone_password_is_served_only_to_first_requester() {
     let (bench, port) = provisioning_bench().await;
     let path = "/001565abcdef.cfg";
     assert_eq!(fetch(port, PHONE, "GET", path).await.0, 404, "not added yet");

@@ -228,7 +228,7 @@ async fn writing_back_masked_values_preserves_originals() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn calling_back_last_caller_masks_number_on_phone() {
+async fn callback_to_last_caller_masks_number_on_phone() {
     let bench = bench().await;
     let site = upload(&format!("{SITE}{EXTENSION_AGENT}{EXTRA_CONFIG}"), &[], false);
     let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;

@@ -56,7 +56,7 @@ impl Bench {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn call_awaits_reconnect_only_without_mailbox() {
+async fn call_waits_for_phone_to_reconnect_unless_it_has_a_mailbox() {
     let bench = bench().await;
     let site = upload(&format!("{SITE}{MAILBOX}"), &[], false);
     let (status, _, text) = bench.request("POST", "/v1/site", Some(&site)).await;

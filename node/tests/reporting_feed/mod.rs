@@ -1,4 +1,5 @@
-//! The SQLite reporting database equals a fresh backfill, whatever happens to the rows or to its file.
+//! Tests that the incrementally updated SQLite reporting database always equals a fresh backfill, even after restarts
+//! or damage to its file.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -33,7 +34,7 @@ fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
     all
 }
 
-pub fn assert_exact(context: &NodeContext, analytics: &Analytics, when: &str) {
+pub fn assert_matches_backfill(context: &NodeContext, analytics: &Analytics, when: &str) {
     let (view, incremental) = loop {
         let view = context.cluster.journal().expect("readable");
         let progress = analytics.catch_up(DEADLINE).expect("feed caught up");
@@ -49,7 +50,7 @@ pub fn assert_exact(context: &NodeContext, analytics: &Analytics, when: &str) {
 }
 
 pub fn is_on_disk(analytics: &Analytics, text: &str) -> bool {
-    // Closing the files in this process would release SQLite's locks.
+    // Search in a child process, because closing the database files in this process would release SQLite's POSIX locks.
     let mut grep = std::process::Command::new("grep");
     grep.args(["-rqiF", text]).arg(analytics.path().parent().expect("a directory"));
     grep.status().expect("grep runs").success()
@@ -61,7 +62,7 @@ async fn send(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
     response
 }
 
-async fn with_customers(count: usize) -> Bench {
+async fn bench_with_customers(count: usize) -> Bench {
     let bench = bench().await;
     send(&bench, "POST", "/v1/site", upload(SITE, &[], false)).await;
     for offset in (0..count).step_by(100) {
@@ -74,14 +75,14 @@ async fn with_customers(count: usize) -> Bench {
     bench
 }
 
-fn restart(bench: &Bench) -> Arc<Analytics> {
+fn restart_analytics(bench: &Bench) -> Arc<Analytics> {
     Analytics::new(&bench.context.cluster, &bench.context.state)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn incremental_feed_equals_fresh_backfill() {
-    let bench = with_customers(12).await;
-    let (mut analytics, mut accepted) = (restart(&bench), 0);
+    let bench = bench_with_customers(12).await;
+    let (mut analytics, mut accepted) = (restart_analytics(&bench), 0);
     for seed in 0..12 {
         let mut rng = StdRng::seed_from_u64(seed);
         for step in 0..12 {
@@ -101,12 +102,12 @@ async fn incremental_feed_equals_fresh_backfill() {
             };
             accepted += usize::from(bench.request(method, &path, Some(&body)).await.0 == 200);
             match rng.random_range(0..16) {
-                0 => analytics = restart(&bench),
+                0 => analytics = restart_analytics(&bench),
                 1..4 => drop(analytics.catch_up(Duration::ZERO).expect("feed caught up")),
                 _ => {}
             }
         }
-        assert_exact(&bench.context, &analytics, &format!("seed {seed}"));
+        assert_matches_backfill(&bench.context, &analytics, &format!("seed {seed}"));
     }
     assert!(accepted > 60, "only {accepted} changes");
     bench.context.stop.cancel();
@@ -114,47 +115,47 @@ async fn incremental_feed_equals_fresh_backfill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backfill_resumes_with_changes_on_both_sides_of_cursor() {
-    let bench = with_customers(1_200).await;
-    let first = restart(&bench).catch_up(Duration::ZERO).expect("feed caught up");
+    let bench = bench_with_customers(1_200).await;
+    let first = restart_analytics(&bench).catch_up(Duration::ZERO).expect("feed caught up");
     assert!(first.pending.contains(&"customer") && !first.is_complete(), "{first:?}");
     for (method, id) in [("DELETE", 1), ("PUT", 2), ("DELETE", 1_198), ("PUT", 1_199)] {
         send(&bench, method, &format!("/v1/customers/C{id:04}"), json!({"name": "Bob"})).await;
     }
-    let analytics = restart(&bench);
+    let analytics = restart_analytics(&bench);
     let second = analytics.catch_up(Duration::ZERO).expect("feed caught up");
     assert!(second.rows > first.rows, "{first:?}, then {second:?}");
-    assert_exact(&bench.context, &analytics, "resumed");
+    assert_matches_backfill(&bench.context, &analytics, "resumed");
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_or_damaged_file_is_rebuilt() {
-    let bench = with_customers(3).await;
+    let bench = bench_with_customers(3).await;
     let (context, path) = (&bench.context, bench.context.analytics.path());
     for is_running in [true, false] {
         for content in [None, Some(Vec::new()), Some(vec![7; 9_000])] {
-            let mut analytics = restart(&bench);
+            let mut analytics = restart_analytics(&bench);
             analytics.catch_up(DEADLINE).expect("feed caught up");
             if !is_running {
-                analytics = restart(&bench);
+                analytics = restart_analytics(&bench);
             }
             match content {
                 Some(bytes) => std::fs::write(path, bytes),
                 None => std::fs::remove_dir_all(path.parent().expect("a directory")),
             }
             .expect("writable");
-            assert_exact(context, &analytics, "damaged");
+            assert_matches_backfill(context, &analytics, "damaged");
         }
     }
-    // The journal loses a change that the file has not seen.
+    // Purge a change from the journal before the reporting database has applied it.
     send(&bench, "DELETE", "/v1/customers/C0001", json!({})).await;
     let applied = *context.cluster.applied().borrow();
     while !context.cluster.wipe(applied).await.expect("writable") {}
-    assert_exact(context, &context.analytics, "after a gap");
+    assert_matches_backfill(context, &context.analytics, "after a gap");
 
     let started = send(&bench, "POST", "/v1/reporting/rebuild", json!({})).await;
     assert!(started[0]["state"] == "backfilling" && !path.exists(), "{started}");
-    assert_exact(context, &context.analytics, "rebuilt");
+    assert_matches_backfill(context, &context.analytics, "rebuilt");
     assert_eq!(bench.get("/v1/reporting").await[0]["state"], "current");
     for file in [path.to_owned(), path.with_extension("db-wal")] {
         assert_eq!(file.metadata().expect("a file").permissions().mode() & 0o077, 0);

@@ -1,4 +1,4 @@
-//! TTS prompts are synthesised once, when a site is applied.
+//! Tests that TTS prompts are synthesised only once, when a site is applied.
 
 use std::fs;
 
@@ -15,7 +15,7 @@ otherwise = "hang_up"
 "#;
 
 /// Installs a mock TTS command that logs each text and outputs a tone.
-pub(super) fn install(bench: &Bench) {
+pub(super) fn install_mock_tts(bench: &Bench) {
     let dir = bench._dir.path();
     let tone = (0..4_000).map(|index| if index % 20 < 10 { 9_000 } else { -9_000 });
     let wav = Clip::from_pcm(tone.collect()).to_wav();
@@ -47,7 +47,7 @@ async fn prompts_are_synthesised_once_on_site_apply() {
     assert_eq!(location, format!("site.toml:{}", line.expect("a `say` line") + 1));
     assert!(text_at(&error, "/error/what").contains("TTS failed for"), "{text}");
 
-    install(&bench);
+    install_mock_tts(&bench);
     let (status, _, text) = apply(&bench, &site).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(synthesised(&bench), ["en-us: For orders press 1."]);

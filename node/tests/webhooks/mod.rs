@@ -27,9 +27,9 @@ struct Delivery {
     event: Value,
 }
 
-/// Starts a webhook receiver that responds with the `first` statuses, and then 204. Returns its port and its
-/// deliveries.
-async fn receiver(first: &'static [&str]) -> (u16, mpsc::UnboundedReceiver<Delivery>) {
+/// Starts a webhook receiver that answers its first requests with the statuses in `first`, and later ones with 204.
+/// Returns its port and a channel of the received deliveries.
+async fn start_receiver(first: &'static [&str]) -> (u16, mpsc::UnboundedReceiver<Delivery>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("bound").port();
     let (sender, deliveries) = mpsc::unbounded_channel();
@@ -76,7 +76,7 @@ async fn handle_request(stream: TcpStream, status: &str) -> Option<Delivery> {
     Some(Delivery { id, event })
 }
 
-async fn next(deliveries: &mut mpsc::UnboundedReceiver<Delivery>) -> Delivery {
+async fn next_delivery(deliveries: &mut mpsc::UnboundedReceiver<Delivery>) -> Delivery {
     let result = timeout(DEADLINE, deliveries.recv()).await;
     result.expect("delivery before the timeout").expect("the receiver is running")
 }
@@ -106,7 +106,7 @@ async fn wait_for_cursor(bench: &Bench, cursor: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn webhook_retries_and_resumes_without_duplicates() {
-    let (port, mut deliveries) = receiver(&["503 Service Unavailable"]).await;
+    let (port, mut deliveries) = start_receiver(&["503 Service Unavailable"]).await;
     let hook = format!(
         "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}/calls\"\ninside = true\n\
          events = [\"call.ended\"]\nsecret_file = \"shop.secret\"\nclient = \"acme\"\n"
@@ -120,7 +120,7 @@ async fn webhook_retries_and_resumes_without_duplicates() {
         bench.caller_cancels(call).await;
         calls.push(call.to_string());
     }
-    let (failed, retried) = (next(&mut deliveries).await, next(&mut deliveries).await);
+    let (failed, retried) = (next_delivery(&mut deliveries).await, next_delivery(&mut deliveries).await);
     assert_eq!(failed.id, retried.id, "a retry has the same id");
     assert_eq!(text_at(&retried.event, "/entity"), calls[1], "only acme's call is delivered");
     assert_eq!(text_at(&retried.event, "/record/client"), "acme");
@@ -132,14 +132,14 @@ async fn webhook_retries_and_resumes_without_duplicates() {
     let call = bench.call_to("4008").await;
     bench.caller_cancels(call).await;
     tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
-    let next = next(&mut deliveries).await;
+    let next = next_delivery(&mut deliveries).await;
     assert_eq!(text_at(&next.event, "/entity"), call.to_string());
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_event_is_listed_and_resent_with_its_id() {
-    let (port, mut deliveries) = receiver(&["400 Bad Request", "422 Unprocessable Content"]).await;
+    let (port, mut deliveries) = start_receiver(&["400 Bad Request", "422 Unprocessable Content"]).await;
     let hook = format!(
         "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}\"\ninside = true\n\
          events = [\"call.ended\"]\nsecret_file = \"shop.secret\"\n"
@@ -150,24 +150,24 @@ async fn rejected_event_is_listed_and_resent_with_its_id() {
     let mut sent = Vec::new();
     for _ in 0..3 {
         call().await;
-        sent.push(next(&mut deliveries).await);
+        sent.push(next_delivery(&mut deliveries).await);
     }
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(["/0/reason", "/1/reason"].map(|pointer| text_at(&listed, pointer)), ["HTTP 400", "HTTP 422"]);
     let first = format!("/v1/dead-letters/{}", text_at(&listed, "/0/id"));
     assert_eq!(bench.request("DELETE", &first, None).await.1["count"], 1);
     assert_eq!(bench.request("POST", "/v1/dead-letters/shop/resend", None).await.1["count"], 1);
-    let resent = next(&mut deliveries).await;
+    let resent = next_delivery(&mut deliveries).await;
     assert_eq!((&resent.id, &resent.event), (&sent[1].id, &sent[1].event));
     call().await;
-    assert_ne!(next(&mut deliveries).await.id, resent.id);
+    assert_ne!(next_delivery(&mut deliveries).await.id, resent.id);
     assert_eq!(bench.get("/v1/dead-letters").await, json!([]));
     bench.context.stop.cancel();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn retry_after_blocks_only_events_of_same_call() {
-    let (port, mut deliveries) = receiver(&["409 Conflict\r\nRetry-After: 3600"]).await;
+    let (port, mut deliveries) = start_receiver(&["409 Conflict\r\nRetry-After: 3600"]).await;
     let hook = format!(
         "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}\"\ninside = true\n\
          events = [\"call.arrived\", \"call.ended\"]\nsecret_file = \"shop.secret\"\nconcurrency = 4\n"
@@ -176,7 +176,7 @@ async fn retry_after_blocks_only_events_of_same_call() {
     tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
     let mut expect = async |call: String, kinds: &[&str]| {
         for kind in kinds {
-            let event = next(&mut deliveries).await.event;
+            let event = next_delivery(&mut deliveries).await.event;
             assert_eq!((text_at(&event, "/entity"), text_at(&event, "/type")), (call.as_str(), *kind));
         }
     };

@@ -27,7 +27,8 @@ struct BlobStats {
     bytes: u64,
 }
 
-/// Checks the data directory `data`, and prints its contents and any problems. `has_attachment` verifies a file.
+/// Checks the data directory `data`, and prints its contents and any problems. `has_attachment` reports whether an
+/// attachment file is present and intact.
 ///
 /// # Errors
 /// [`code::DATA_INTEGRITY`] if there are problems; other codes if a daemon is using the directory, or it has no data.
@@ -36,7 +37,7 @@ pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile)
     let result = offline::inspect_store(data, &mut machine, is_readable);
     let mut inspection = result
         .map_err(|error| OperatorError::from_error(code::DATA_DIR, &error, REJOIN).at(data.display().to_string()))?;
-    // Skipped for a corrupt store, whose damage would only be reported twice.
+    // Skip the attachment check if the store is corrupt, since it would only report the same damage again.
     if inspection.restored
         && inspection.finding_count == 0
         && let Err(reason) = check_attachments(&mut inspection, machine, data, has_attachment)
@@ -45,7 +46,7 @@ pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile)
     }
     let blobs = check_state(&mut inspection, &state, data);
     let text = match output {
-        Output::Table => table(&inspection, &state, &blobs),
+        Output::Table => format_table(&inspection, &state, &blobs),
         Output::Json => as_json(&inspection, &state, &blobs).to_string() + "\n",
     };
     // If standard output is closed, the exit code still gives the result.
@@ -128,7 +129,7 @@ fn or_none(index: Option<u64>) -> String {
     index.map_or_else(|| "none".to_owned(), |index| index.to_string())
 }
 
-fn table(inspection: &StoreInspection, state: &SharedState, blobs: &BlobStats) -> String {
+fn format_table(inspection: &StoreInspection, state: &SharedState, blobs: &BlobStats) -> String {
     let mut lines = vec![
         format!("node {} cluster {} incarnation {}", inspection.node, inspection.cluster, inspection.incarnation),
         format!(

@@ -18,7 +18,7 @@ const CALLERS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 82));
 const PTIME: Duration = Duration::from_millis(20);
 /// Frames of silence sent while the node latches onto the measuring socket.
 const WARM_UP: u16 = 100;
-/// Frames per turn. The bot speaks during the first `REPLY` of them.
+/// Audio frames per conversational turn. The bot speaks during the first `REPLY` frames of each turn.
 const TURN: usize = 125;
 const REPLY: usize = 100;
 const TURNS: usize = 12;
@@ -49,7 +49,7 @@ pub fn measure(text: &mut String) {
         call.audio().set_muted(true);
         assert!(call.answered(Duration::from_secs(30)), "{:?}", call.view());
         let bot = Bot::accept(incoming(&server));
-        bots.push(spawn(move || reply(bot)));
+        bots.push(spawn(move || run_bot(bot)));
         let socket = UdpSocket::bind((CALLERS, 0)).expect("a free port");
         socket.connect(call.view().peer_audio.expect("an SDP answer")).expect("loopback");
         sockets.push(socket);
@@ -77,7 +77,7 @@ fn timestamped_frame() -> Vec<u8> {
     format!("{:016}", EPOCH.elapsed().as_micros()).repeat(10).into_bytes()
 }
 
-/// The age of an intact frame.
+/// The time in ms since a timestamped frame was created, or `None` if its payload has been altered.
 fn age_ms(frame: &[u8]) -> Option<f64> {
     let stamp = frame.get(..16).filter(|stamp| stamp.repeat(10) == frame)?;
     let micros: f64 = std::str::from_utf8(stamp).ok()?.parse().ok()?;
@@ -109,7 +109,7 @@ fn receive_delays(socket: &UdpSocket) -> Vec<f64> {
     delays
 }
 
-fn reply(mut bot: Bot) -> Vec<f64> {
+fn run_bot(mut bot: Bot) -> Vec<f64> {
     let mut delays = Vec::new();
     while let Some(message) = bot.receive().filter(|message| message["event"] == "media") {
         if let Some(ms) = age_ms(&payload(&message["media"])) {

@@ -23,9 +23,9 @@ const TALK_S: u32 = 180;
 const PAUSE: Duration = Duration::from_secs(5);
 /// Step size, in agents, for scaling the comparison down.
 const STEP: usize = 10;
-/// How long each size is tried in the search for Asterisk's limit.
+/// How long the load is sampled at each agent count while searching for Asterisk's limit.
 const PROBE: Duration = Duration::from_secs(4);
-/// A server that relays or records less of the audio is overloaded.
+/// A server counts as overloaded if it relays or records less than this percentage of the audio.
 const AUDIO_PERCENT_MIN: f64 = 99.0;
 
 struct Run {
@@ -79,15 +79,15 @@ pub fn measure(text: &mut String) {
         scaled_seconds(TALK_S).as_secs(),
         PAUSE.as_secs()
     );
-    let full = strowger(text, numeric_setting("AGENTS", AGENTS));
+    let full = measure_strowger(text, numeric_setting("AGENTS", AGENTS));
     record(BenchMetric::CentreCalls, full.calls);
     record(BenchMetric::CentreCpuPercent, full.usage.cpu_ms / 10.0);
     record(BenchMetric::CentreMemoryMib, full.usage.memory_mib);
-    let Some(peer) = package.and_then(|package| asterisk(&package, full.agents)) else {
+    let Some(peer) = package.and_then(|package| measure_asterisk(&package, full.agents)) else {
         withhold("no comparison with an unsaturated Asterisk");
         return text.push('\n');
     };
-    let ours = if peer.agents == full.agents { full } else { strowger(text, peer.agents) };
+    let ours = if peer.agents == full.agents { full } else { measure_strowger(text, peer.agents) };
     let ratio = ratio(ours.usage.cpu_ms, peer.usage.cpu_ms, peer.load());
     record(BenchMetric::CentreComparedCalls, ours.calls);
     record(BenchMetric::CentreCpuRatio, ratio);
@@ -100,7 +100,7 @@ pub fn measure(text: &mut String) {
     );
 }
 
-fn strowger(text: &mut String, agents: u32) -> Run {
+fn measure_strowger(text: &mut String, agents: u32) -> Run {
     let run = run(Centre::strowger(agents), agents);
     if run.dropped_audio() {
         withhold(format!("Strowger dropped audio with {agents} agents, which understates its CPU"));
@@ -110,21 +110,23 @@ fn strowger(text: &mut String, agents: u32) -> Run {
     run
 }
 
-/// The largest run that does not overload Asterisk.
-fn asterisk(package: &DebPackage, agents: u32) -> Option<Run> {
+/// Returns the run with the most agents, up to `agents`, that does not overload Asterisk.
+fn measure_asterisk(package: &DebPackage, agents: u32) -> Option<Run> {
     let limit = probe_limit(Centre::asterisk(package, agents), agents);
     let sizes = (1..=limit).rev().step_by(STEP);
     sizes
         .filter_map(|agents| {
             let centre = Centre::asterisk(package, agents);
-            // Near its limit, Asterisk can collapse minutes into a run and stop answering, which the phones assert on.
+            // Near its limit, Asterisk can stop answering minutes into a run. The test phones then panic, so catch that
+            // and try fewer agents.
             catch_unwind(AssertUnwindSafe(|| run(centre, agents))).ok()
         })
         .inspect(|run| eprint!("{}", run.row("Asterisk")))
         .find(|run| !run.load().is_overloaded())
 }
 
-/// Adds calls until two successive probes find the machine saturated, and returns the size before that.
+/// Adds calls in steps until two successive samples show the machine saturated, and returns the last call count that it
+/// sustained.
 fn probe_limit(mut centre: Centre, agents: u32) -> u32 {
     for sustained in (0..agents).step_by(STEP) {
         for call in (sustained..agents).take(STEP) {

@@ -35,7 +35,8 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
 const LOAD_EARLIER: &str = "document.querySelector('#transcript .earlier')?.click();
     document.querySelectorAll('#transcript .bubble').length";
-/// A message's text is the time at which it was sent. A timer set in an animation frame fires after layout and paint.
+/// A script that records each message's latency in the page. The text of a message is its send time. The script
+/// measures from a timer set in an animation frame, because that fires after layout and paint.
 const OBSERVE: &str = "window.latencies = [];
     new MutationObserver((changes) => changes.flatMap((change) => [...change.addedNodes]).forEach((node) => {
         const sent = /<([0-9a-f]+)>/.exec(node.textContent);
@@ -70,12 +71,14 @@ pub fn measure(text: &mut String) {
     let is_running = &AtomicBool::new(true);
     let (loaded, on_screen, fetched) = scope(|threads| {
         let desktops = tokens.iter().enumerate().skip(1).map(|(n, token)| (n, Api::new(apis[n % 3].base(), token)));
-        let desktops: Vec<_> = desktops.map(|(n, api)| threads.spawn(move || follow(&api, n, is_running))).collect();
+        let desktops: Vec<_> =
+            desktops.map(|(n, api)| threads.spawn(move || follow_inbox(&api, n, is_running))).collect();
         threads.spawn(|| send(&mut visitors, INTERVAL / open as u32, |_| is_running.load(Ordering::Relaxed)));
         let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
         let _stop = StopGuard(is_running);
         let loaded = rounds();
-        let on_screen = chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
+        let on_screen =
+            chromium.map(|chromium| screen_latencies(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
         let fetched: Vec<f64> = desktops.into_iter().flat_map(|desktop| desktop.join().expect("no panic")).collect();
         (loaded, on_screen, fetched)
@@ -138,7 +141,8 @@ fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
     counts.response_ms
 }
 
-/// Opens the chats. Returns the visitor of the first chat in a0's inbox, with its long transcript, and the others.
+/// Opens `count` chats, and gives the first one in agent `a0`'s inbox a long transcript. Returns that chat's visitor,
+/// and all the other visitors.
 fn open_chats(apis: &[Api], count: usize) -> (Visitor, Vec<Visitor>) {
     let mut visitors: Vec<Visitor> = (0..count).map(|n| Visitor::new(apis[n % 3].base(), n)).collect();
     visitors.iter_mut().for_each(|visitor| visitor.send_message("hello"));
@@ -168,7 +172,7 @@ fn send(visitors: &mut [Visitor], interval: Duration, should_continue: impl Fn(u
 }
 
 /// Follows an inbox as the desktop does, and returns the latency of each message.
-fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
+fn follow_inbox(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
     let (mut version, mut cursors, mut latencies) = (String::new(), HashMap::new(), Vec::new());
     while is_running.load(Ordering::Relaxed) {
         // An idle long poll outlasts the client's timeout.
@@ -194,8 +198,9 @@ fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
     latencies
 }
 
-/// The time from sending each of `count` messages to the frame that shows it.
-fn watch(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f64> {
+/// Opens the agent desktop in Chromium, sends `count` messages, and returns the time in ms from sending each to the
+/// frame that shows it.
+fn screen_latencies(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f64> {
     let mut page = Browser::start(chromium, (1366, 768));
     page.open(url);
     page.wait_for_text_in(TIMEOUT, "#transcript", &format!("Message {TRANSCRIPT}:"));

@@ -1,7 +1,7 @@
 //! Runs the same registrations and calls against this build, the baseline build, Asterisk, and Kamailio with rtpengine.
 //!
-//! Machine speed drifts, so the servers are interleaved on each workload, `PAIRS` times. `WORK` selects from
-//! [`WORKLOADS`], `SERVERS` selects the servers, and `SCALE` sets the duration.
+//! Machine speed drifts, so the servers take turns on each workload, for `PAIRS` rounds. The environment variable
+//! `WORK` selects from [`WORKLOADS`], `SERVERS` selects the servers, and `SCALE` scales the duration.
 
 pub mod server;
 mod table;
@@ -20,7 +20,7 @@ use strowger_tests::sipp::{Running, Sipp};
 use self::server::{Server, Subject, Usage};
 use self::table::{Column, title};
 use crate::workload::{includes, login, scaled, scaled_seconds, selected};
-use crate::{REGISTRATIONS, assert_successful, digest, extension};
+use crate::{REGISTRATIONS, assert_successful, extension, sipp_credentials};
 
 const ROUNDS: usize = 3;
 /// Registrations or calls in flight at saturation.
@@ -68,8 +68,8 @@ struct Cost {
     failed: u64,
 }
 
-/// Runs the benchmark and appends its table. This thread must still be in the host's network namespace, to download the
-/// peers.
+/// Runs the benchmark and appends its table. This thread must still be in the host's network namespace, so that it can
+/// download the Asterisk and Kamailio packages.
 pub fn measure(text: &mut String) {
     let (workloads, rounds) = (selected("WORK", &WORKLOADS), numeric_setting("PAIRS", ROUNDS));
     let current = ("Strowger".to_owned(), binaries::dir());
@@ -85,9 +85,9 @@ pub fn measure(text: &mut String) {
                 let label = format!("{}, {}", column.name, title(workload));
                 // A new server each time, so that no workload inherits the memory and timers of another.
                 let cost = match workload {
-                    Workload::Register | Workload::Saturation => saturated(&column.subject, workload, &label),
-                    Workload::Steady(rate) => steady(&column.subject.start(), rate, &label),
-                    Workload::Relay => relayed(&column.subject.start(), &label),
+                    Workload::Register | Workload::Saturation => measure_saturation(&column.subject, workload, &label),
+                    Workload::Steady(rate) => measure_steady_load(&column.subject.start(), rate, &label),
+                    Workload::Relay => measure_relay(&column.subject.start(), &label),
                 };
                 column.runs.push((workload, cost));
             }
@@ -96,8 +96,8 @@ pub fn measure(text: &mut String) {
     table::write(text, &columns, &workloads, rounds);
 }
 
-/// Pins the server to one core and SIPp to the other.
-fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
+/// Measures a workload at saturation, with the server pinned to one core and SIPp to the other.
+fn measure_saturation(subject: &Subject, workload: Workload, label: &str) -> Cost {
     let cores = AffinityGuard::current();
     assert!(cores.pin_to(0), "the machine has a core");
     let server = subject.start();
@@ -123,7 +123,7 @@ fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
     }
 }
 
-fn steady(server: &Server, rate: u32, label: &str) -> Cost {
+fn measure_steady_load(server: &Server, rate: u32, label: &str) -> Cost {
     let pairs = pairs(server, 0, EXTENSIONS / 2);
     CallLoad::start(Options::default()).register(&pairs);
     let mut pairs = pairs.into_iter().cycle();
@@ -140,7 +140,7 @@ fn steady(server: &Server, rate: u32, label: &str) -> Cost {
     }
 }
 
-fn relayed(server: &Server, label: &str) -> Cost {
+fn measure_relay(server: &Server, label: &str) -> Cost {
     let calls = CallLoad::establish(&pairs(server, EXTENSIONS, RELAYED_CALLS));
     sleep(scaled_seconds(WARM_UP_S));
     let before = server.start_measurement(label);
@@ -172,7 +172,7 @@ fn sipp(scenario: &str, port: u16) -> Sipp {
 /// Repeatedly registers the extensions starting at `first`.
 pub fn registrations(server: &Server, first: u32) -> Sipp {
     let rows = (first..EXTENSIONS).map(extension);
-    let rows = rows.map(|user| format!("{user};{}", digest(&user)));
+    let rows = rows.map(|user| format!("{user};{}", sipp_credentials(&user)));
     sipp("register", 6_090).to(server.address(), "0").rows(rows)
 }
 
@@ -181,11 +181,11 @@ pub fn start_callees() -> Running {
     sipp("stay", 6_090).calls(1_000_000, 10).start()
 }
 
-/// The first half of the extensions calls the second.
+/// A SIPp scenario in which the first half of the extensions calls the second half.
 pub fn callers(server: &Server, talk_ms: &str) -> Sipp {
     let rows = (0..EXTENSIONS / 2).map(|n| {
         let (from, to) = (extension(n), extension(n + EXTENSIONS / 2));
-        format!("{from};{};{to}", digest(&from))
+        format!("{from};{};{to}", sipp_credentials(&from))
     });
     let callers = sipp("call_auth", 6_091).to(server.address(), "0");
     callers.rows(rows).key("talk_ms", talk_ms)

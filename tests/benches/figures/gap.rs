@@ -1,7 +1,8 @@
-//! The audio gap when the node that owns the calls fails, measured from a packet capture at the phones.
+//! Measures the audio gap when the node that owns the calls fails, from a packet capture at the phones.
 //!
-//! `ROUNDS="recorded address killed,plain power"` selects the rows whose names contain every word of an entry. `PAIRS`
-//! sets the number of repetitions, and `TALKS` the number of calls.
+//! `ROUNDS` selects table rows by a comma-separated list of filters, such as `ROUNDS="recorded address killed,plain
+//! power"`. A row runs if its name contains every word of one filter. `PAIRS` sets the number of repetitions, and
+//! `TALKS` the number of calls.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -26,7 +27,7 @@ use crate::workload::{SRTP, check_target};
 
 /// Calls between the test kit's phones, with two legs each.
 const CALLS: usize = 200;
-/// Rounds pooled for recorded calls: a p99 needs 1,000 streams.
+/// Repetitions of each fault with recorded calls. Their samples are pooled, because a p99 needs 1,000 streams.
 const REPETITIONS: usize = 3;
 /// Calls between baresip instances, which show that a real softphone's calls survive. They send no audio here.
 const BARESIP_CALLS: u8 = 5;
@@ -38,7 +39,7 @@ const AFTER: Duration = Duration::from_secs(6);
 /// A shorter gap may be jitter, unrelated to the fault.
 const INTERRUPTED_MS: f64 = 60.0;
 
-/// The rounds run for each mode.
+/// The faults injected in each failover mode.
 const ROUNDS: [(&str, Victim, Fault); 5] = [
     ("follower killed", Victim::Follower, Fault::Killed),
     ("leader killed", Victim::Leader, Fault::Killed),
@@ -105,7 +106,7 @@ struct Round {
     milestones: [Option<f64>; 4],
 }
 
-fn calls() -> usize {
+fn call_count() -> usize {
     CALLS.min(numeric_setting("TALKS", CALLS))
 }
 
@@ -126,7 +127,7 @@ pub fn measure(text: &mut String) {
          {} faults. Plain calls use the eBPF relay, which keeps forwarding briefly after the process has gone.\n\n\
          | Calls | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
          Declared down | Applied | Bridged | Half restored |\n|{}\n",
-        calls(),
+        call_count(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
         numeric_setting("PAIRS", REPETITIONS),
@@ -166,7 +167,7 @@ pub fn measure(text: &mut String) {
 }
 
 fn record_metrics(p99s: &[(Fault, MetricValue)]) {
-    record(BenchMetric::FailoverCalls, calls() as f64);
+    record(BenchMetric::FailoverCalls, call_count() as f64);
     for (metric, fault) in
         [(BenchMetric::KillGapP99Ms, Fault::Killed), (BenchMetric::PowerLossGapP99Ms, Fault::PowerLoss)]
     {
@@ -176,7 +177,7 @@ fn record_metrics(p99s: &[(Fault, MetricValue)]) {
     }
 }
 
-/// Returns the p99 gap.
+/// Appends a table row for these rounds, and returns their p99 gap.
 fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> MetricValue {
     let streams = rounds.iter().flat_map(|round| &round.streams);
     let gaps: Vec<f64> = streams.clone().map(|stream| stream.gap_ms).collect();
@@ -230,7 +231,7 @@ fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, f
     };
     let cdrs_before = cluster.any_api().cdrs().map_or(0, |rows| rows.len());
     let (pump, frame_bytes, recorded) = match media {
-        Media::RecordedSrtp => (RtpPump::with_srtp(SRTP), 224, calls()),
+        Media::RecordedSrtp => (RtpPump::with_srtp(SRTP), 224, call_count()),
         Media::Plain => (RtpPump::start(), 214, 0),
     };
     let load = start_calls(server, &pump);
@@ -239,7 +240,7 @@ fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, f
     // Excludes baresip, whose silent calls get only RTP keep-alives.
     let filter = format!("udp and dst host {} and len = {frame_bytes}", phone_ip());
     let capture = RtpCapture::start("bridge", &filter);
-    let busy_percent = busy_during(BEFORE);
+    let busy_percent = cpu_utilisation_during(BEFORE);
     let failed_at = fault.inject(cluster, victim);
     let fault_time = SystemTime::now() - failed_at.elapsed();
     std::thread::sleep(AFTER.saturating_sub(failed_at.elapsed()));
@@ -247,7 +248,7 @@ fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, f
     let fault_time = fault_time.expect("after 1970").as_secs_f64();
     let streams = capture.finish(fault_time);
     let timings = failover_milestones(cluster, victim, fault_time);
-    assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
+    assert!(streams.len() >= 2 * call_count(), "{} streams", streams.len());
     for (baresip, other) in &mut pairs {
         baresip.hang_up();
         assert!(other.wait_for("CALL_CLOSED", DEADLINE), "the other baresip receives the hangup");
@@ -260,7 +261,7 @@ fn round(cluster: &mut NetnsCluster, mode: Mode, media: Media, victim: Victim, f
     assert_recording(cluster, victim % 3 + 1, recorded);
     load.hang_up_all();
     fault.repair(cluster, victim);
-    let placed = calls() + usize::from(BARESIP_CALLS);
+    let placed = call_count() + usize::from(BARESIP_CALLS);
     let rows = eventually(DEADLINE, "every call has a CDR", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= cdrs_before + placed)
@@ -274,7 +275,7 @@ fn start_calls(server: SocketAddr, pump: &RtpPump) -> ConcurrentCalls {
     let callers =
         ["1001", "1002", "1003"].map(|user| Phone::new(phone_ip(), user, &secret(user), 440).with_rtp_pump(pump));
     let device = Phone::at((phone_ip(), DEVICE_PORT).into(), "all", "", 620).with_rtp_pump(pump);
-    ConcurrentCalls::establish(server, callers.into(), device, 3_001, calls())
+    ConcurrentCalls::establish(server, callers.into(), device, 3_001, call_count())
 }
 
 fn assert_recording(cluster: &NetnsCluster, node: u8, calls: usize) {
@@ -324,7 +325,7 @@ fn address_owner(cluster: &NetnsCluster, address: &str) -> Option<u8> {
 }
 
 /// Sleeps for `time`, and returns the CPU utilisation of all cores during it, in percent.
-fn busy_during(time: Duration) -> f64 {
+fn cpu_utilisation_during(time: Duration) -> f64 {
     let (started, before) = (Instant::now(), resource_usage::machine_cpu_ms());
     std::thread::sleep(time);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

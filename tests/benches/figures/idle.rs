@@ -1,6 +1,7 @@
 //! CPU usage and failure detection times of an idle cluster with 500 agents, compared with the baseline build.
 //!
-//! `WORK` selects `cpu` or `detection`, `PAIRS` sets the repetitions of each fault, and `SCALE` the duration.
+//! `WORK` selects `measure_cpu` or `measure_detection`, `PAIRS` sets the repetitions of each fault, and `SCALE` the
+//! duration.
 
 use std::fmt::Write as _;
 use std::net::{SocketAddr, UdpSocket};
@@ -42,7 +43,7 @@ pub fn measure(text: &mut String) {
         // Each cluster has its own network namespace, so both run at once and see the same noise.
         std::thread::scope(|scope| {
             for ((name, bin_dir), column) in builds.iter().zip(&mut columns) {
-                scope.spawn(|| column.extend(cpu(name, bin_dir)));
+                scope.spawn(|| column.extend(measure_cpu(name, bin_dir)));
             }
         });
         if let [current, old] = &columns[..] {
@@ -51,7 +52,7 @@ pub fn measure(text: &mut String) {
     }
     if work.contains(&"detection") {
         for ((_, bin_dir), column) in builds.iter().zip(&mut columns) {
-            column.extend(detection(bin_dir));
+            column.extend(measure_detection(bin_dir));
         }
     }
     let names: Vec<&str> = builds.iter().map(|(name, _)| name.as_str()).collect();
@@ -76,7 +77,7 @@ pub fn measure(text: &mut String) {
     text.push('\n');
 }
 
-fn cpu(build: &str, bin_dir: &Path) -> [Row; 2] {
+fn measure_cpu(build: &str, bin_dir: &Path) -> [Row; 2] {
     let server = Server::Strowger(Cluster::start_with_binaries(bin_dir, "idle.toml", |_| Vec::new()));
     let device = Phone::at(SocketAddr::from(([127, 0, 0, 60], 6_060)), "agents", "", 440);
     sleep(scaled_seconds(WARM_UP_S));
@@ -90,7 +91,7 @@ fn cpu(build: &str, bin_dir: &Path) -> [Row; 2] {
     ]
 }
 
-fn detection(bin_dir: &Path) -> Vec<Row> {
+fn measure_detection(bin_dir: &Path) -> Vec<Row> {
     let address = SocketAddr::new(phone_ip(), 6_060);
     let site = Site::new(FailoverMode::Address, (1..=3).map(floating)).append(&format!(
         "[[queue]]\nname = 'main'\n[[agent]]\nrange = 's001-s{AGENTS}'\ncontact = 'sip:{{id}}@{address}'\n\

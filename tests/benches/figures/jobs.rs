@@ -30,18 +30,18 @@ const WRITERS: u32 = 16;
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     text.push_str("## Background jobs\n\n");
-    delay(text);
-    backlog(text);
+    measure_webhook_delay(text);
+    measure_backlog_memory(text);
 }
 
-fn delay(text: &mut String) {
+fn measure_webhook_delay(text: &mut String) {
     let calls = (600.0 * scale_factor()) as u32;
     let webhooks = CONCURRENCY.map(|limit| {
         let endpoint = ENDPOINT.replace("8000", &(8_000 + limit).to_string());
         format!("[[webhook]]\nname = 'w{limit}'\nevents = ['call.*', 'agent.*']\nconcurrency = {limit}\n{endpoint}")
     });
     let cluster = start(3, &webhooks.concat());
-    let receivers = CONCURRENCY.map(|limit| receive(8_000 + limit));
+    let receivers = CONCURRENCY.map(|limit| start_webhook_receiver(8_000 + limit));
     let timeout = Duration::from_secs(u64::from(60 + calls / CALL_RATE));
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_secs(2))
@@ -79,7 +79,7 @@ fn delay(text: &mut String) {
     }
 }
 
-fn receive(port: u16) -> Receiver<(Timestamp, Value)> {
+fn start_webhook_receiver(port: u16) -> Receiver<(Timestamp, Value)> {
     let (sender, arrivals) = channel();
     serve_http(("127.0.0.87", port), move |request| {
         sender.send((Timestamp::now(), request.json())).ok()?;
@@ -89,17 +89,17 @@ fn receive(port: u16) -> Receiver<(Timestamp, Value)> {
     arrivals
 }
 
-fn assert_ordered(arrivals: &[(Timestamp, Value)], is_total: bool) {
+fn assert_ordered(arrivals: &[(Timestamp, Value)], expects_total_order: bool) {
     let mut latest = BTreeMap::new();
     for (_, event) in arrivals {
         let parts = event["cursor"].as_str().expect("a cursor").split('.');
         let cursor: Vec<u64> = parts.map(|part| part.parse().expect("a number")).collect();
-        let ordering_key = event["entity"].as_str().filter(|_| !is_total);
+        let ordering_key = event["entity"].as_str().filter(|_| !expects_total_order);
         assert!(latest.insert(ordering_key, cursor.clone()) < Some(cursor), "out of order: {event}");
     }
 }
 
-fn backlog(text: &mut String) {
+fn measure_backlog_memory(text: &mut String) {
     let jobs = (100.0 * scale_factor()).ceil() as u32 * 1_000;
     let _ = writeln!(
         text,

@@ -38,7 +38,8 @@ const REGISTRATIONS: u32 = 2_000;
 /// Calls per second at steady load.
 const CALL_RATE: u32 = 50;
 
-/// A name for `ONLY`, the expected minutes on two cores, and the function that appends its section.
+/// A benchmark section: its name in `ONLY`, its expected duration in minutes on two cores, and the function that runs
+/// it and appends its Markdown.
 type SectionSpec = (&'static str, u64, fn(&mut String));
 
 const SECTIONS: &[SectionSpec] = &[
@@ -89,7 +90,7 @@ fn main() -> ExitCode {
 
 /// Runs the media engine's own benchmark, which prints Markdown.
 fn media(text: &mut String) {
-    // The child process reads these overrides.
+    // The child process inherits these variables. Reading them here records them as overrides of this run.
     for name in ["WORK", "SCALE"] {
         setting(name);
     }
@@ -112,7 +113,7 @@ fn extension(n: u32) -> String {
     format!("{}", 20_000 + n)
 }
 
-fn digest(extension: &str) -> String {
+fn sipp_credentials(extension: &str) -> String {
     format!("[authentication username={extension} password=p{extension}]")
 }
 

@@ -1,5 +1,6 @@
-//! Predictive pacing on virtual time: agent occupancy, and the abandon limit under disturbances. `SCALE=10` makes the
-//! occupancy runs a whole period of thirty shifts.
+//! Simulates predictive pacing on virtual time. Measures agent occupancy, and whether the abandon rate stays within its
+//! limit when faults are injected. With `SCALE=10`, each occupancy run covers a whole abandon-rate period of thirty
+//! shifts.
 
 use std::fmt::Write as _;
 
@@ -13,7 +14,7 @@ const TEAMS: [(u32, f64); 4] = [(5, 74.0), (10, 80.9), (20, 85.2), (50, 90.8)];
 pub fn measure(text: &mut String) {
     let scale = scale_factor();
     let (hours, seeds) = ((24.0 * scale).ceil() as u64, (200.0 * scale.min(1.0)).ceil() as u64);
-    let disturbed = std::thread::spawn(move || disturbed(seeds));
+    let disturbed = std::thread::spawn(move || measure_with_faults(seeds));
     let _ = writeln!(
         text,
         "## Predictive pacing\n\nThe real pacing and `apply` run on virtual time, for the first {hours} hours of a \
@@ -38,7 +39,7 @@ pub fn measure(text: &mut String) {
     text.push_str(&disturbed.join().expect("the simulation completes"));
 }
 
-fn disturbed(seeds: u64) -> String {
+fn measure_with_faults(seeds: u64) -> String {
     let (mut exceeded, mut abandoned, mut peak) = (0, 0, 0f64);
     for seed in 0..seeds {
         let mut simulation = Simulation::new(20, LIMIT_PERCENT, seed);

@@ -1,4 +1,5 @@
-//! How search, GDPR requests and reports scale with the history; see `docs/reference/history-benchmark.md`.
+//! Measures how search, GDPR requests and reports scale with the size of the contact history; see
+//! `docs/reference/history-benchmark.md`.
 
 mod calls;
 mod mail;
@@ -69,14 +70,14 @@ fn main() -> ExitCode {
             Store { cdrs, plain, backfilled }
         };
         let (small, large) = (prepare(small), prepare(large));
-        if run.has("lookups") || run.has("report") {
-            run.requests(&small, &large);
+        if run.is_selected("lookups") || run.is_selected("report") {
+            run.measure_requests(&small, &large);
         }
-        if run.has("feed") || run.has("setup") {
-            run.live_calls(&large);
+        if run.is_selected("feed") || run.is_selected("setup") {
+            run.measure_live_calls(&large);
         }
     }
-    if run.has("mail") {
+    if run.is_selected("mail") {
         run.setup_ratio("20 MB e-mails", mail::measure());
     }
     println!(
@@ -89,15 +90,17 @@ fn main() -> ExitCode {
 }
 
 impl Run {
-    /// These nodes get no live calls, whose events GDPR requests would have to scan.
-    fn requests(&mut self, small: &Store, large: &Store) {
+    /// Measures lookups and reports. The nodes get no live calls here, because GDPR requests would have to scan the
+    /// events of those calls.
+    fn measure_requests(&mut self, small: &Store, large: &Store) {
         let old_ms = |store: &Store| {
-            let binaries = self.baseline.as_ref().filter(|_| self.has("lookups"))?;
+            let binaries = self.baseline.as_ref().filter(|_| self.is_selected("lookups"))?;
             Some(scan_ms(&Node::start(binaries, &store.plain)))
         };
         let (old_small, old_large) = (old_ms(small), old_ms(large));
-        let small_ms =
-            self.has("lookups").then(|| self.lookups(&Node::start_backfilled(&small.backfilled), "small", old_small));
+        let small_ms = self
+            .is_selected("lookups")
+            .then(|| self.lookups(&Node::start_backfilled(&small.backfilled), "small", old_small));
         let node = Node::start_backfilled(&large.backfilled);
         if let Some(small_ms) = small_ms {
             let large_ms = self.lookups(&node, "large", old_large);
@@ -106,7 +109,7 @@ impl Run {
                 self.growth_ratio(name, [large_ms[index], small_ms[index]]);
             }
         }
-        if self.has("report") {
+        if self.is_selected("report") {
             // The HTML report would include the saved report, so it runs first.
             let times =
                 [requests::html_report, requests::html_aggregates_in_sqlite3].map(|run| median_ms(|_| run(&node)));
@@ -118,14 +121,14 @@ impl Run {
         }
     }
 
-    fn live_calls(&mut self, store: &Store) {
-        let baseline = self.baseline.as_ref().filter(|_| self.has("feed"));
+    fn measure_live_calls(&mut self, store: &Store) {
+        let baseline = self.baseline.as_ref().filter(|_| self.is_selected("feed"));
         let old_usage = baseline.map(|binaries| Node::start(binaries, &store.plain).measure_usage());
         let node = Node::start_backfilled(&store.backfilled);
-        if self.has("feed") {
+        if self.is_selected("feed") {
             self.feed(&node.measure_usage(), old_usage);
         }
-        if !self.has("setup") {
+        if !self.is_selected("setup") {
             return;
         }
         MonthReport::install(&node);
@@ -175,7 +178,7 @@ impl Run {
         }
     }
 
-    fn has(&self, section: &str) -> bool {
+    fn is_selected(&self, section: &str) -> bool {
         self.sections.split(',').any(|selected| selected == section)
     }
 
@@ -206,7 +209,7 @@ impl Run {
     }
 }
 
-/// One sample suffices for the baseline's full scan.
+/// The time that the baseline takes to find a number's calls. It does a full scan, so one sample suffices.
 fn scan_ms(node: &Node) -> f64 {
     elapsed_ms(|| requests::calls_of_number(node, Subject(0)))
 }

@@ -22,7 +22,7 @@ use crate::store::Log;
 const LEVEL: u32 = 2;
 const TENANT: &str = "history";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// With `BATCH_MS`, 8,640 calls a day.
+/// Calls per batch. With one batch every `BATCH_MS`, that is 8,640 calls a day.
 const BATCH_CALLS: u64 = 40;
 const BATCH_MS: u64 = 400_000;
 const BILLING: &str = "4003";
@@ -52,8 +52,8 @@ pub fn run(log: &mut Log, site: SiteApply, cdrs: u64) {
     }
     for first in (0..cdrs).step_by(BATCH_CALLS as usize) {
         let (last, next_batch_at) = (cdrs.min(first + BATCH_CALLS), log.now + BATCH_MS);
-        chats(log, first / 10..last / 10, cdrs);
-        calls(log, first..last, cdrs);
+        generate_chats(log, first / 10..last / 10, cdrs);
+        generate_calls(log, first..last, cdrs);
         log.now = next_batch_at;
         log.commit([Command::Tick]);
         let state = log.state.read();
@@ -90,16 +90,16 @@ fn import_customers(log: &mut Log, period: u8, total: u64) {
     }
 }
 
-fn calls(log: &mut Log, batch: Range<u64>, cdrs: u64) {
+fn generate_calls(log: &mut Log, batch: Range<u64>, cdrs: u64) {
     let epoch = log.state.read().addresses.get(&ADDRESS).expect("a service address").epoch;
     let mut abandons = Vec::new();
     log.commit(batch.clone().map(|n| {
         let subject = Subject::at(n, cdrs, CALLS_PER_SUBJECT, cdrs);
         let from =
             subject.map_or_else(|| people::number(LATEST, random_below((n, "caller"), cdrs / 3)), Subject::number);
-        let is_planted = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
-        let to = if is_planted { BILLING } else { NUMBERS[random_below((n, "queue"), 4) as usize] };
-        abandons.push(is_planted || to != BILLING && random_below((n, "abandons"), 12) == 0);
+        let is_billing_abandoner = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
+        let to = if is_billing_abandoner { BILLING } else { NUMBERS[random_below((n, "queue"), 4) as usize] };
+        abandons.push(is_billing_abandoner || to != BILLING && random_below((n, "abandons"), 12) == 0);
         arrival(n, &from, to, epoch)
     }));
     log.now += 2_000 + random_below((batch.start, "wait"), 28_000);
@@ -167,7 +167,7 @@ fn observed(call: &CallRow, observations: impl Iterator<Item = Observation>) -> 
     Command::CallObserved { call: call.id, epoch: call.epoch, observations: observations.collect() }
 }
 
-fn chats(log: &mut Log, batch: Range<u64>, cdrs: u64) {
+fn generate_chats(log: &mut Log, batch: Range<u64>, cdrs: u64) {
     log.commit(batch.map(|n| {
         let subject = Subject::at(n, cdrs / 10, 1, cdrs);
         let rare_word = subject.map(Subject::rare_word).unwrap_or_default();

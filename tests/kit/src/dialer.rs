@@ -1,7 +1,8 @@
-//! A predictive campaign on virtual time, with the real pacing and `apply`, and simulated phones.
+//! Simulates a predictive dialer campaign in virtual time, with the production pacing algorithm and state machine, and
+//! simulated phones.
 //!
-//! It counts what callees experience, independently of the dialer, and panics if an abandoned call plays no message or
-//! is redialled without an agent.
+//! Answered and abandoned calls are counted from the callee's side, independently of the dialer's own counters. The
+//! simulation panics if an abandoned call plays no message, or if its number is redialled without an agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -154,7 +155,8 @@ impl Simulation {
         assert_eq!(self.world.state(State::check_invariants), Vec::<String>::new());
     }
 
-    /// Dials with a disturbance every minute. The period ends after three quarters of the time.
+    /// Dials for `minutes`, injecting a random fault or load change every minute. The first compliance period ends
+    /// three quarters of the way through.
     pub fn run_with_faults(&mut self, minutes: u64, is_greedy: bool) {
         self.is_greedy = is_greedy;
         self.run_pacing();
@@ -162,7 +164,7 @@ impl Simulation {
         self.world.now = PERIOD_END - minutes * MINUTE * 3 / 4;
         self.world.propose(Command::Tick);
         for _ in 0..minutes {
-            self.disturb();
+            self.inject_random_fault();
             self.run(1);
             for period in read_compliance(&self.world.replica.rows, &campaign())
                 .chunk_by(|compliance, next| compliance.period == next.period)
@@ -192,12 +194,13 @@ impl Simulation {
         (first.0 + second.0, first.1 + second.1)
     }
 
-    /// The highest abandon rate of a period at any moment: by the callees' count, or by the compliance report.
+    /// The highest abandon rate that any compliance period reached, as counted either on the callees' side or by the
+    /// compliance report.
     pub fn peak_percent(&self) -> f64 {
         self.peak_percent
     }
 
-    fn disturb(&mut self) {
+    fn inject_random_fault(&mut self) {
         (self.answer_rate, self.pickup_ms) = (0.3, PHONE_MS);
         let kind = (self.uniform() * 12.0) as u32;
         for n in 0..self.agents {

@@ -1,7 +1,7 @@
-//! The `delivery` invariant: every acknowledged item is delivered or visibly failed.
+//! The `delivery` invariant: every acknowledged item is either delivered or reported as failed.
 //!
-//! The ledger is built from committed commands and their replies, never from rows. It is checked once the run has
-//! quiesced. Only an erasure releases an item.
+//! The ledger of acknowledged items is built from committed commands and their replies, never from stored rows. It is
+//! checked once the run has quiesced. An item is exempt only if its customer has been erased.
 
 use std::collections::BTreeMap;
 
@@ -59,19 +59,20 @@ impl World {
                 }
                 self.track_message(change, reply.message)
             }
-            (Command::Crm { change, .. }, reply) => lead(change, reply),
+            (Command::Crm { change, .. }, reply) => acknowledged_lead(change, reply),
             _ => None,
         };
         let Some((text, item)) = acknowledged else {
             return;
         };
         let before = self.ledger.items.insert(text.clone(), item);
-        if before.is_some_and(|before| before != item) && !self.is_released(text) {
+        if before.is_some_and(|before| before != item) && !self.is_exempt_by_erasure(text) {
             self.record_violation("delivery", format!("`{text}` is stored twice: {before:?}, {item:?}"));
         }
     }
 
-    /// Moves the expected messages up to `last` to the end of the conversation `into`.
+    /// Updates the ledger for a merge: the messages up to `last` are now expected at the end of the conversation
+    /// `into`.
     fn track_merge(&mut self, last: MessageId, into: InteractionId) {
         let ledger = &mut self.ledger;
         let offset = ledger.lengths.get(&into).copied().unwrap_or(0);
@@ -101,7 +102,8 @@ impl World {
             Change::Act { action: ConversationAction::Close { .. }, .. } => {
                 self.ledger.handled.insert(id.conversation, id.seq);
             }
-            // A bounce counts from its commit: the simulated providers do not redeliver receipts.
+            // A message counts as bounced only once the receipt is committed, because the simulated providers do not
+            // redeliver receipts.
             Change::Receipt { part, error: Some(_), .. } => {
                 for copies in self.providers.delivered.values_mut() {
                     copies.remove(part);
@@ -115,7 +117,7 @@ impl World {
     /// Checks the invariant against the final rows.
     pub fn check_delivery(&mut self, disk: &Disk) {
         for (text, item) in std::mem::take(&mut self.ledger.items) {
-            if self.is_released(&text) {
+            if self.is_exempt_by_erasure(&text) {
                 continue;
             }
             match self.final_state(disk, &text, item) {
@@ -128,7 +130,7 @@ impl World {
         }
     }
 
-    fn is_released(&self, text: &str) -> bool {
+    fn is_exempt_by_erasure(&self, text: &str) -> bool {
         site::customer_in(text).is_some_and(|customer| self.erasures.contains_key(&customer))
     }
 
@@ -161,8 +163,8 @@ impl World {
                     return Some("leads dialled");
                 }
                 match task.state {
-                    // The diallers stop when the faults do. The `task-lists` check shows that they would find this
-                    // task.
+                    // Dialling stops when fault injection does, so tasks may remain pending. The `task-lists` check
+                    // verifies that a dialler would still find this one.
                     TaskState::Due | TaskState::Retry => Some("leads pending"),
                     TaskState::DoNotCall => Some("leads closed"),
                     TaskState::Done => (!task.note.is_empty()).then_some("leads closed"),
@@ -178,7 +180,7 @@ impl World {
     }
 }
 
-fn lead<'c>(change: &'c CrmChange, reply: &Reply) -> Option<(&'c String, Item)> {
+fn acknowledged_lead<'c>(change: &'c CrmChange, reply: &Reply) -> Option<(&'c String, Item)> {
     match (change, reply) {
         (CrmChange::Task(TaskChange::Add(new)), Reply::Task(TaskReply::Created { task, .. })) => {
             Some((&new.reason, Item::CampaignLead(*task)))

@@ -98,7 +98,7 @@ fn ratio_is_suppressed_for_overloaded_peer() {
 }
 
 #[test]
-fn an_effect_needs_all_rounds_to_agree() {
+fn effect_is_significant_only_if_all_rounds_agree() {
     let without = [10.0; 5];
     assert_eq!(effect(&[11.0, 15.0, 12.0, 13.0, 11.0], &without), "1.20 (1.10–1.50)");
     assert_eq!(effect(&[6.0, 6.0, 7.0, 13.0, 6.0], &without), "within noise (0.60–1.30)");
@@ -107,7 +107,7 @@ fn an_effect_needs_all_rounds_to_agree() {
 }
 
 #[test]
-fn one_short_round_suppresses_the_percentile() {
+fn round_with_too_few_samples_suppresses_percentile() {
     let without = [1.0, 5.0, 2.0, 4.0, 3.0].map(|ms| vec![ms; 1_000]);
     let mut with = vec![vec![6.0; 1_000]; 5];
     assert_eq!(median_percentile(&without, 99), MetricValue::Value(3.0));
@@ -118,7 +118,7 @@ fn one_short_round_suppresses_the_percentile() {
 }
 
 #[test]
-fn overrides_and_suppressed_metrics_withhold_the_section() {
+fn overrides_and_suppressed_metrics_block_publication() {
     assert_eq!(numeric_setting("AN_UNSET_VARIABLE", 7), 7);
     record(BenchMetric::SetupMs, 8.0);
     assert!(recorded().blockers.is_empty());
@@ -170,7 +170,7 @@ fn unpublishable_result_does_not_replace_stored_one() {
 }
 
 #[test]
-fn the_key_covers_commit_compiler_and_hardware() {
+fn run_key_depends_on_commit_compiler_and_hardware() {
     let keys = std::collections::BTreeSet::from([
         conditions::key("a", "rustc 1", "x"),
         conditions::key("a", "rustc 1", "x"),
@@ -182,7 +182,7 @@ fn the_key_covers_commit_compiler_and_hardware() {
 }
 
 #[test]
-fn the_page_discloses_another_machine_or_build() {
+fn page_reports_run_resumed_on_another_machine_or_build() {
     let (parent, root, first) = (tempdir().expect("a directory"), copy_documents(), build("key"));
     let [all] = full_run(&[]);
     let stored = Store::new(parent.path(), &first).insert(all, &first);
@@ -307,7 +307,7 @@ fn generated_text_is_not_edited_by_hand() {
 }
 
 #[test]
-fn sections_use_the_guards() {
+fn benchmarks_use_percentile_and_setting_helpers() {
     let mut paths = vec![fixture("benches/figures")];
     while let Some(path) = paths.pop() {
         if let Ok(entries) = fs::read_dir(&path) {

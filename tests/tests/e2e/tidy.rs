@@ -30,8 +30,8 @@ const EXAMPLE_CODE: &str = "SW0123";
 const BANNED_IN_CORE: &[&str] =
     &["Instant::now", "SystemTime::now", "HashMap", "HashSet", "thread_rng", "rand::", "tokio::"];
 
-/// The only files that may name `Stage` variants: the stages, the row, their queries and the invariants. Other code
-/// goes through methods of the row or stage, so that a new stage touches few files.
+/// The only files that may name `Stage` variants: those that implement the stages, the call row, their queries and the
+/// invariants. Other code uses methods of the row or stage, so that adding a stage touches few files.
 const STAGE_VARIANT_ALLOWLIST: &[&str] = &[
     "/stages/",
     "actors/model/src/call/stage.rs",
@@ -189,7 +189,7 @@ fn every_file_has_a_module_doc_comment() {
 }
 
 #[test]
-fn only_listed_modules_bypass_the_scope() {
+fn only_documented_modules_bypass_access_scope_checks() {
     let (_, page) = read_files(&["docs/internals/extending.md"]).remove(0);
     let table = page.lines().filter(|line| line.starts_with("| `api/"));
     let listed: BTreeSet<&str> = table.flat_map(quoted).filter(|name| name.starts_with("api/")).collect();
@@ -224,7 +224,7 @@ fn no_leftover_markers_or_debug_macros() {
 }
 
 /// Every `SWnnnn` in a text.
-fn codes(text: &str) -> BTreeSet<String> {
+fn error_codes(text: &str) -> BTreeSet<String> {
     let bytes = text.as_bytes();
     text.match_indices("SW")
         .filter(|(at, _)| {
@@ -242,7 +242,7 @@ fn error_codes_and_doc_pages_match() {
     let used: BTreeSet<String> = read_files(&[".rs"])
         .into_iter()
         .filter(|(path, _)| !path.contains("/tests/") && !path.starts_with("tests/"))
-        .flat_map(|(_, text)| codes(&text))
+        .flat_map(|(_, text)| error_codes(&text))
         .collect();
     let pages: BTreeSet<String> = files()
         .iter()
@@ -349,7 +349,8 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
     assert!(violations.is_empty(), "write \"make test-long PART=NAME\" above the function: {violations:#?}");
 }
 
-/// Real-process tests take most of the time of `make test`. Raise the cap only after making them cheaper.
+/// End-to-end tests that spawn real processes take most of the time of `make test`, so their number is capped. Raise
+/// the cap only after making them cheaper.
 #[test]
 fn real_process_tests_stay_within_their_cap() {
     const CAP: usize = 290;
@@ -378,7 +379,7 @@ fn every_listed_demo_is_a_test() {
     }
 }
 
-/// The spans in backticks.
+/// The parts of `cell` that are enclosed in backticks.
 fn quoted(cell: &str) -> impl Iterator<Item = &str> {
     cell.split('`').skip(1).step_by(2)
 }

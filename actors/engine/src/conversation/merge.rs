@@ -54,7 +54,7 @@ impl Engine {
         self.merge_counts(source, &mut target);
         absorb(&mut target, source);
         target.updated_at = self.state.meta.now;
-        self.continue_merged(rows, source, &mut target);
+        self.carry_over_phase(rows, source, &mut target);
         self.conversation_event("interaction.merged", source, [("into", Value::from(into.to_string()))]);
         self.close_conversation(rows, source, CloseReason::Merged, None);
         target.counts.counted_events.append(&mut source.counts.counted_events);
@@ -93,8 +93,9 @@ impl Engine {
         }
     }
 
-    /// Carries the source's phase over, so that its pending work is not lost in a parked or closed target.
-    fn continue_merged(&mut self, rows: &mut dyn Rows, source: &ConversationRow, target: &mut ConversationRow) {
+    /// Carries the source's phase over to the target, so that pending work is not lost by merging into a parked or
+    /// closed conversation.
+    fn carry_over_phase(&mut self, rows: &mut dyn Rows, source: &ConversationRow, target: &mut ConversationRow) {
         let is_closed = target.closed().is_some();
         if is_closed && source.closed().is_none() {
             target.queue = source.queue.clone();
@@ -195,7 +196,8 @@ fn has_same_address(source: &ConversationRow, target: &ConversationRow) -> bool 
     }
 }
 
-/// An access request discloses a whole conversation and an erasure deletes it, so it must belong to one person.
+/// Checks that both conversations belong to the same person, because a data subject's access request discloses a whole
+/// conversation and an erasure deletes it.
 fn check_same_person(rows: &dyn Rows, source: &ConversationRow, target: &ConversationRow) -> Result<(), &'static str> {
     let linked = source.customer.as_ref().zip(target.customer.as_ref());
     if linked.is_some_and(|(id, other)| id != other) {
@@ -232,7 +234,7 @@ fn movable_messages(
         return Err("together they exceed the size limits of a conversation");
     }
     let messages = read::messages(rows, source.id, 0, usize::MAX);
-    // A connector settles a claimed message under its old ID, and a campaign task refers to it.
+    // A claimed or campaign message cannot move: the connector or the campaign task still refers to it by its old ID.
     let can_move = |message: &Message| {
         message.due.is_none()
             || message.status == MessageStatus::Queued && task_id(message).is_none() && has_same_address(source, target)
@@ -267,7 +269,8 @@ fn merged_draft(
 }
 
 fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
-    // The source keeps its message count, which an erasure uses to wipe the former rows of its messages.
+    // The source keeps its message count, so that a later erasure can wipe the rows in which its messages used to be
+    // stored.
     target.messages += source.messages;
     target.attachment_bytes += take(&mut source.attachment_bytes);
     target.merged.append(&mut source.merged);

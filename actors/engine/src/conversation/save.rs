@@ -29,13 +29,15 @@ impl Engine {
     pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
         row.revision += 1;
         self.set_closed_baseline(&mut row);
-        // A postponed deadline is left in place and re-armed when it fires, so most messages write no timer.
+        // When the deadline moves later, keep the earlier timer and re-arm it when it fires, so that most messages need
+        // no timer write.
         let pending = row.due.filter(|due| *due > self.state.meta.now);
         row.due = self.conversation_deadline(&row).map(|due| pending.map_or(due, |pending| pending.min(due)));
         self.replace_conversation(rows, row.id, Some(row));
     }
 
-    /// Overwrites a closed row in place, because an erasure's receipt counts every deleted row.
+    /// Saves a redacted conversation. A closed row is overwritten rather than deleted and reinserted, because the
+    /// erasure receipt counts every deleted row.
     pub(crate) fn save_redacted_conversation(&mut self, rows: &mut dyn Rows, row: ConversationRow) {
         match row.closed() {
             Some(_) => self.writer(rows).put(Table::ClosedConversation, &keys::closed_key(row.id), &row),
@@ -144,12 +146,13 @@ impl Engine {
                     .iter()
                     .map(|step| step.after_ms)
                     .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
-                // A threshold in the past counts until its review, which clears `row.due`.
+                // A wait threshold that has already passed remains a deadline until the conversation is reviewed, which
+                // clears `row.due`.
                 let waits = waits
                     .map(|ms| queue_entry.entered_at.plus(ms))
                     .filter(|due| *due > self.state.meta.now || row.due.is_some_and(|scheduled| scheduled <= *due));
                 let offers = queue_entry.offers.iter().map(|offer| offer.until);
-                let skipped = queue_entry.skipped_agents.iter().filter_map(|skipped| skipped.until);
+                let skipped = queue_entry.skipped_agents.iter().filter_map(|agent| agent.until);
                 waits.chain(offers).chain(skipped).chain(queue_entry.reserved_until).min()
             }
         }
@@ -213,7 +216,7 @@ impl Engine {
         ConversationReply { index: self.state.meta.index, message, duplicate, ..ConversationReply::default() }
     }
 
-    /// Events carry no text or address, so they need neither masking nor erasure.
+    /// Emits a conversation event. Events carry no message text or address, so they need neither masking nor erasure.
     pub(crate) fn conversation_event(
         &mut self,
         kind: &str,

@@ -15,7 +15,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 use crate::conversation::save::message_id;
 
-/// How long a bounce is assumed to be unseen by the agent.
+/// For this long after a bounce, the agent is assumed not to have seen it.
 const BOUNCE_NOTICE_MS: u64 = 5_000;
 
 impl Engine {
@@ -28,7 +28,7 @@ impl Engine {
         if let Some(reason) = self.parking_rejection(row, until) {
             return Err(Rejection::Conflict(reason));
         }
-        // It may have been accepted below level 3.
+        // A conversation accepted below feature level 3 has no owner yet.
         if row.is_active() && row.owner.is_none() {
             row.owner = self.last_agent_of(row).and_then(|agent| self.ownership_for(row, agent));
         }
@@ -58,7 +58,8 @@ impl Engine {
         }
     }
 
-    /// Frees the capacity of an answered conversation that is idle, or whose agent has left.
+    /// Parks, requeues or closes an answered conversation that is idle or whose agent has left, to free the agent's
+    /// capacity.
     pub(crate) fn release_answered(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, is_idle: bool) {
         let has_draft = read::draft(rows, row.id).is_some();
         let stays_open = !is_idle || row.medium() == Medium::Email || has_draft;
@@ -71,7 +72,8 @@ impl Engine {
         }
     }
 
-    /// Ends a snooze or pending state that is due. Unfinished work also returns when its owner was just removed.
+    /// Ends a snooze or pending state that is due. A pending conversation with a draft or an unanswered message is also
+    /// reopened if its owner was just removed.
     pub(crate) fn review_parked(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, is_orphaned: bool) {
         let is_due = self.conversation_deadline(row).is_some_and(|due| due <= self.state.meta.now);
         if row.snoozed_until().is_some() {
@@ -108,7 +110,7 @@ impl Engine {
         } else if row.is_parked() || row.closed().is_some() {
             self.reopen_conversation(rows, row, Some(ReopenCause::Reply));
         } else if row.is_assigned() {
-            // The review ends the reservation unless the owner is working.
+            // The next review cancels the reservation unless the owner is working.
             row.reopened = Some(ReopenCause::Reply);
             let until = self.state.meta.now.plus(self.conversation_settings(row).accept_ms);
             if let ConversationPhase::Waiting(queue_entry) = &mut row.phase {
@@ -118,7 +120,7 @@ impl Engine {
         }
     }
 
-    /// The conversation that continues a thread, which is another one after a merge.
+    /// Loads the conversation that continues a thread, following the pointer to the target if it was merged.
     pub(crate) fn load_thread(&self, rows: &dyn Rows, id: InteractionId) -> Option<ConversationRow> {
         let row = self.load_conversation(rows, id)?;
         match row.merged_into {
@@ -176,13 +178,13 @@ impl Engine {
         if row.reopened != Some(ReopenCause::Bounce) {
             return;
         }
-        let latest = participants::recent(rows, row)
+        let latest = participants::recent_messages(rows, row)
             .find(|message| message.id.seq == seq || message.sender == MessageSender::Customer);
         if latest.is_some_and(|message| message.id.seq == seq)
             && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
             // A resent forward is not a reply to the customer.
-            let last = participants::recent(rows, row)
+            let last = participants::recent_messages(rows, row)
                 .find(|message| message.sender != MessageSender::Automatic && !message.content.envelope.is_side_thread);
             if last.is_some_and(|message| message.sender != MessageSender::Customer) {
                 row.unanswered_since = None;

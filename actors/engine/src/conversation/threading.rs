@@ -111,7 +111,7 @@ impl Engine {
         envelope.is_third_party = role == SenderRole::ThirdParty;
         envelope.is_side_thread = envelope.is_third_party && !row.is_customer_in(envelope);
         envelope.is_automatic = new.routing == InboundRouting::Store;
-        // `Reply-To` names the customer of a new conversation, and cannot redirect an existing one.
+        // `Reply-To` may set the customer's address on a new conversation, but must not redirect an existing one.
         let is_redirected = envelope.is_third_party || !row.is_customer_address(&new.from.address);
         if is_redirected && !new.from.claimed.is_empty() {
             new.from.address = std::mem::take(&mut new.from.claimed);
@@ -136,7 +136,7 @@ impl Engine {
         }
         let answer = SurveyAnswer::parse(content)?;
         // After reopening, the survey stays open until an agent writes to the customer again.
-        let last_outbound = participants::recent(rows, row)
+        let last_outbound = participants::recent_messages(rows, row)
             .find(|message| message.sender != MessageSender::Customer && !message.content.envelope.is_side_thread);
         (is_pending || last_outbound?.sender == MessageSender::Automatic).then_some(answer)
     }
@@ -148,7 +148,7 @@ impl Engine {
         let Some(earlier) = earlier.filter(|earlier| earlier.client == row.client) else {
             return Vec::new();
         };
-        let mut texts: Vec<Message> = participants::recent(rows, &earlier)
+        let mut texts: Vec<Message> = participants::recent_messages(rows, &earlier)
             .take_while(|message| {
                 message.sender != MessageSender::Customer
                     && self.state.meta.now.since(message.at) < limits::SMS_CONTEXT_MS

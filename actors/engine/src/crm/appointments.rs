@@ -1,6 +1,7 @@
 //! Booking, rescheduling and ending appointments.
 //!
-//! Invariant: a slot's bookings are counted in the commit that adds one, so concurrent requests cannot overbook it.
+//! Invariant: a slot's capacity is checked in the same commit that adds a booking, so concurrent requests cannot
+//! overbook it.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::appointment::{
@@ -66,7 +67,7 @@ impl Engine {
                     AppointmentError::NotStarted,
                 )?;
                 end_booking(&mut after, AppointmentState::Completed)?;
-                if let Some(visit) = visit_of(&after, now).filter(|_| after != before) {
+                if let Some(visit) = on_site_visit_for(&after, now).filter(|_| after != before) {
                     // Fails only if the customer is being removed and no longer has a timeline.
                     let _ = self.record_on_site_visit(rows, tenant, visit);
                 }
@@ -132,7 +133,8 @@ impl Engine {
             self.fire_case_trigger(case, CaseTrigger::AppointmentReminder);
             self.case_event("case.appointment_reminder", case, case.appointment_fields());
         }
-        // A wrong date must not free every slot, and a restore may have lost the real outcome.
+        // Skip the automatic no-show if the clock is unconfirmed, since a wrong date would free every slot, or if it
+        // was due before a restore, which may have lost the real outcome.
         let is_uncertain = self.state.meta.clock.is_unconfirmed() || booking.no_show_at <= self.state.meta.restored_at;
         if is_due(booking.no_show_at) && !is_uncertain {
             let change = (case.id, AppointmentChange::NoShow);
@@ -151,8 +153,8 @@ fn end_booking(case: &mut Case, state: AppointmentState) -> Result<(), Rejection
     Ok(())
 }
 
-/// The contact for a completed appointment.
-fn visit_of(case: &Case, now: TimeMs) -> Option<OnSiteVisit> {
+/// The on-site visit to record on the customer's timeline for a completed appointment.
+fn on_site_visit_for(case: &Case, now: TimeMs) -> Option<OnSiteVisit> {
     let appointment = case.appointment()?;
     Some(OnSiteVisit {
         customer: case.content.customer.clone()?,

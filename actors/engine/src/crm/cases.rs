@@ -1,8 +1,8 @@
 //! Opening, editing and deleting cases.
 //!
-//! A change is planned first and then written, so that it can be part of an all-or-nothing command. Invariants: each
-//! case has the index rows given by [`index_rows`] and is counted in its kind's summary; each kind has a deadline at
-//! its earliest date.
+//! A change is first validated (planned) and then written, so that it can be part of an atomic command. Invariants:
+//! each case has the index rows given by [`index_rows`] and is counted in its kind's summary; each kind has a deadline
+//! set for the earliest due date among its cases.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
@@ -422,8 +422,8 @@ impl Engine {
         id: CallId,
     ) -> Result<CaseCallContext, Rejection> {
         self.check_call_exists(rows, tenant, id)?;
-        // The CDR has the number as the trunk sent it. The last call of an agent who handled it has the number in
-        // E.164.
+        // The CDR has the number in the trunk's format, so take the E.164 form from the last-call record of an agent
+        // who handled the call.
         let agents = self.state.agents.iter().filter(|(key, _)| key.0 == *tenant);
         let mut last_calls = agents.filter_map(|(_, agent)| agent.desktop.last.as_ref());
         let last = last_calls.find(|last| last.call == id);
@@ -586,11 +586,11 @@ impl Engine {
             Some(after) => writer.put(Table::Case, &key, after),
             None => writer.delete(Table::Case, &key),
         }
-        self.count_case(rows, case, (before, after));
+        self.update_case_summary(rows, case, (before, after));
     }
 
     /// Updates a kind's summary after a case has changed, and sets the deadline for its next date.
-    fn count_case(&mut self, rows: &dyn Rows, case: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
+    fn update_case_summary(&mut self, rows: &dyn Rows, case: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
         let (tenant, kind) = (&case.tenant, &case.content.kind);
         let key = (tenant.clone(), kind.clone());
         let existing = self.state.case_sums.get(&key).cloned();
@@ -691,8 +691,8 @@ fn schedule_reminder(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
     case.remind_at = reminder.filter(|at| *at > now);
 }
 
-/// A search for the first cases of a list. The scan is unlimited: otherwise dangling index rows would be hit again on
-/// every search.
+/// A search for the first `limit` cases of a list. The scan is unbounded, because a bounded one would hit the same
+/// dangling index rows on every search.
 pub(crate) fn first_cases(list: CaseList, limit: usize) -> CaseSearch {
     CaseSearch { lists: vec![list], limit, scan_limit: usize::MAX, ..CaseSearch::default() }
 }

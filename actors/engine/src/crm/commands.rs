@@ -78,7 +78,7 @@ impl Engine {
             CrmChange::SkipFields(agent, call, reason) => {
                 self.skip_required_fields(&(tenant.clone(), agent), call, reason)
             }
-            CrmChange::FaqOpened(question) => Ok(self.faq_opened(rows, tenant, &question)),
+            CrmChange::FaqOpened(question) => Ok(self.record_faq_opened(rows, tenant, &question)),
             CrmChange::Confirm(customer, field) => self.confirm_field(rows, tenant, (customer, field)),
         }
     }

@@ -1,7 +1,7 @@
-//! Customer contacts: the timeline lists each call with the customer, and any voicemail or promise from it.
+//! Customer contacts: the timeline lists each call with the customer, along with any voicemail or promised callback.
 //!
-//! Invariant: a call with a known customer has one contact, written with its CDR. If the customer is identified after
-//! the call, it is written then.
+//! Invariant: a call with a known customer has exactly one contact, written together with its CDR. If the customer is
+//! identified after the call, the contact is written at that point.
 
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::crm::customer::read_customer;
@@ -51,7 +51,7 @@ impl Engine {
         let mut writer = self.writer(rows);
         writer.put(Table::Interaction, &key, &contact);
         writer.put(Table::Customer, &keys::customer(tenant, customer_id), &customer);
-        self.contact_written(cdr, None);
+        self.on_contact_written(cdr, None);
         let fields = [
             ("interaction", Value::from(id.to_string())),
             ("call", cdr.call.to_string().into()),

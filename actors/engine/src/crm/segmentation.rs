@@ -1,5 +1,5 @@
-//! Customer segmentation: immediately for a customer who has changed, and for all customers in batches computed by a
-//! node.
+//! Customer segmentation. A changed customer is re-segmented immediately; a full pass over all customers is computed by
+//! one node and applied in batches.
 //!
 //! Invariants: the profile counts are sums over all customers, and each customer has one index row per segment.
 //! `Engine::index_derived_profile` must therefore be called wherever a customer's derived profile changes.
@@ -75,8 +75,9 @@ impl Engine {
         self.state.batch.dirty_customers.customers.entry(key).or_default();
     }
 
-    /// Handles a call's contact being written or updated. `previous` is the offer result that it had before.
-    pub(crate) fn contact_written(&mut self, cdr: &CdrRow, previous: Option<OfferResult>) {
+    /// Marks a call's customer for re-segmentation after the contact was written or updated, and queues any new
+    /// response to an offer. `previous` is the contact's earlier offer result.
+    pub(crate) fn on_contact_written(&mut self, cdr: &CdrRow, previous: Option<OfferResult>) {
         let Some(id) = &cdr.customer else {
             return;
         };
@@ -126,8 +127,8 @@ impl Engine {
         }
     }
 
-    /// Invalidates the last full pass, even if its rules are restored soon: customers who change in the meantime are
-    /// segmented by different rules.
+    /// Invalidates the last full pass. This is needed even if the old rules are soon restored, because customers who
+    /// change in the meantime are segmented by different rules.
     fn invalidate_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
         if let Some(mut row) = read_segmentation(rows, tenant) {
             // The default round matches no site.

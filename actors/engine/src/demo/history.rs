@@ -75,7 +75,7 @@ impl Engine {
             self.stats_row_mut(&subject);
             self.state.intervals.counters.entry((subject, interval_start(*at))).or_default().add(counters);
         }
-        // A higher id could overwrite a real span.
+        // Skip spans with large IDs, which could overwrite real ones.
         let states = day.states.iter().filter(|span| span.id <= u64::from(u16::MAX));
         self.state.batch.agent_spans.extend(states.cloned());
     }
@@ -88,7 +88,7 @@ impl Engine {
             }
             if let (StatsEvent::Ivr { .. }, Some(visit)) = (event.event, cdr.menus.first()) {
                 let subject = (cdr.tenant.clone(), Subject::Ivr(visit.script.to_string()));
-                // Listings enumerate subjects by these rows.
+                // Create the statistics row, because listings find their subjects through these rows.
                 self.stats_row_mut(&subject);
                 self.count_in_interval(subject, event.at, event.event);
             }
@@ -105,7 +105,7 @@ impl Engine {
     ) {
         let ivr = call.details.as_ref().and_then(|details| details.ivr.as_ref());
         let mut cdr = abandoned_cdr(site, call);
-        cdr.canaries.extend(self.synthetic_mark(site, call));
+        cdr.canaries.extend(self.synthetic_canary_mark(site, call));
         if matches!(call.canary, Some((_, true))) && cdr.canaries.iter().any(|mark| mark.is_candidate) {
             cdr.started_at = cdr.ended_at.before(8_000);
         } else if let Some(task) = task {
@@ -135,7 +135,7 @@ impl Engine {
         writer.put_bytes(Table::CdrByCall, &key, key.to_vec());
     }
 
-    fn synthetic_mark(&mut self, site: &Site, call: &SyntheticCall) -> Option<CanaryMark> {
+    fn synthetic_canary_mark(&mut self, site: &Site, call: &SyntheticCall) -> Option<CanaryMark> {
         let (name, spec) = site.canaries.get_key_value(&call.canary.as_ref()?.0)?;
         let row = self.state.canaries.get_mut(&(site.tenant.clone(), name.clone()))?;
         let mark = row.mark(spec, row.takes_next(spec, Some(&call.from)));
@@ -184,7 +184,8 @@ impl Engine {
         Some(())
     }
 
-    /// Runs the review rules as of the call's end, because scores count by the time of scoring.
+    /// Loads a call's review with the clock set to the end of the call, because scores are reported by the time of
+    /// scoring.
     fn load_synthetic_review(&mut self, rows: &mut dyn Rows, call: SyntheticCall) {
         let at = call.ended_at();
         let Some((request, actions)) = call.review else {
@@ -226,7 +227,7 @@ fn stats_events(queue: &QueueName, spec: &QueueSpec, call: &SyntheticCall) -> Ve
     events
 }
 
-/// The CDR of a call before it reaches a queue.
+/// The initial CDR of a synthetic call, as if it was abandoned before reaching a queue.
 fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
     CdrRow {
         id: CdrId(call.call_id().0),

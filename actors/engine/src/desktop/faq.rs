@@ -1,7 +1,7 @@
 //! Counts how often agents open each FAQ entry.
 //!
-//! The texts are not part of the replicated state: the node that receives the command checks that the site has the
-//! question. A count therefore costs the same for ten questions as for ten thousand.
+//! FAQ texts are not part of the replicated state; the node that receives the command checks that the question exists.
+//! The cost of counting is therefore independent of the number of questions.
 
 use strowger_model::command::Reply;
 use strowger_model::desktop::faq::{FaqRow, faq_key, faq_prefix, read_faq_usage};
@@ -14,7 +14,7 @@ use strowger_state::tables::acd::FAQ;
 use crate::Engine;
 
 impl Engine {
-    pub(crate) fn faq_opened(&mut self, rows: &mut dyn Rows, tenant: &TenantId, question: &str) -> Reply {
+    pub(crate) fn record_faq_opened(&mut self, rows: &mut dyn Rows, tenant: &TenantId, question: &str) -> Reply {
         let mut row = read_faq_usage(rows, tenant, question);
         let key = faq_key(tenant, question);
         if row.opened == 0 {
@@ -23,7 +23,7 @@ impl Engine {
         row.opened = row.opened.saturating_add(1);
         row.last_at = self.state.meta.now;
         self.writer(rows).put(Table::Faq, &key, &row);
-        // Not audited.
+        // Skip the audit log.
         self.state.batch.is_continued = true;
         Reply::Done
     }

@@ -147,7 +147,7 @@ impl Engine {
                 }
                 self.count_outcome(&updated_cdr, &outcomes);
                 self.update_interaction(rows, &updated_cdr);
-                self.contact_written(&updated_cdr, answer);
+                self.on_contact_written(&updated_cdr, answer);
                 self.apply_task_outcome(rows, &updated_cdr);
                 self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(id));
             }

@@ -22,8 +22,8 @@ type Rank = (Reverse<(bool, i32)>, TimeMs, TaskId);
 pub(crate) struct DialCursor {
     /// The index row of the last task without a list.
     after: Option<Vec<u8>>,
-    /// Leads already returned. One that is still at the head of its partition is held by its route, so the partition is
-    /// skipped.
+    /// Leads that this search has already returned. If one is still at the head of its partition, its route is blocked,
+    /// so the partition is skipped.
     tried: Vec<TaskId>,
 }
 
@@ -69,11 +69,12 @@ impl Engine {
                 self.state.lead_lists.get_mut(&key)?.advance_past(rows, head);
                 continue;
             };
-            // A partition from before a site change may mix calling hours, so its leads are deferred one by one.
+            // A partition created before a site change may mix leads with different calling hours, so its leads are
+            // deferred individually.
             let number = task.next_number(spec);
             let opens_at = self
                 .calling_hours_open_at(site, spec, number, &task.lead.time_zones)
-                .filter(|_| task.lead.zone == zone_of(site, spec, number, &task.lead.time_zones));
+                .filter(|_| task.lead.zone == calling_hours_key(site, spec, number, &task.lead.time_zones));
             let Some(opens_at) = opens_at else {
                 cursor.tried.push(head);
                 return Some(head);
@@ -119,7 +120,7 @@ impl Engine {
             && let Some(site) = self.site(&task.tenant)
             && let Some(spec) = site.campaign(&task.campaign)
         {
-            task.lead.zone = zone_of(site, spec, task.next_number(spec), &task.lead.time_zones);
+            task.lead.zone = calling_hours_key(site, spec, task.next_number(spec), &task.lead.time_zones);
         }
     }
 
@@ -154,8 +155,8 @@ impl Engine {
     }
 }
 
-/// A hash of what selects a lead's calling hours, and of the settings by which it was selected.
-fn zone_of(site: &Site, spec: &CampaignSpec, number: E164, zones: &[String]) -> u32 {
+/// The partition key of a lead: a hash of the inputs and campaign settings that determine its calling hours.
+fn calling_hours_key(site: &Site, spec: &CampaignSpec, number: E164, zones: &[String]) -> u32 {
     let mut parts = vec![spec.international_hours(number).map_or("", |hours| hours.as_str())];
     for (prefix, hours) in &spec.abroad {
         parts.extend([prefix.as_str(), hours.as_str()]);

@@ -1,5 +1,5 @@
-//! Lead list management. Settings change only the list's row. Recycling, expiry, deletion and reassignment visit the
-//! leads in bounded steps, whose cursor is replicated, so they continue after a failover.
+//! Lead list management. Changing a setting updates only the list's row. Recycling, expiry, deletion and reassignment
+//! sweep the leads in bounded steps. The sweep's cursor is replicated, so it continues after a failover.
 
 use strowger_model::command::{LeadBatch, ListChange, ListExpiry, ListSettings, Rejection};
 use strowger_model::deadline::Deadline;
@@ -115,7 +115,7 @@ impl Engine {
         }
         let is_releasing = self.step_cap_release(rows).is_some();
         if is_releasing || self.state.lead_lists.values().any(|list| list.sweep.is_some() || list.needs_reassign) {
-            // Aligned, so that steps from different causes share one deadline.
+            // Align the deadline to the step interval, so that steps triggered by different commands share it.
             let step = limits::LIST_STEP_MS;
             self.state.set_deadline(TimeMs((self.state.meta.now.0 / step + 1) * step), Deadline::LeadLists);
         }
@@ -151,7 +151,7 @@ impl Engine {
                 continue;
             };
             match &action {
-                SweepAction::Recycle(filter) if is_selected(filter, &task) => {
+                SweepAction::Recycle(filter) if matches_recycle_filter(filter, &task) => {
                     let is_reopened = self.recycle_lead(rows, &task);
                     let list = self.state.lead_lists.get_mut(key)?;
                     list.recycled += u64::from(is_reopened);
@@ -229,7 +229,8 @@ impl Engine {
         true
     }
 
-    /// An attempted or finished lead is retained as a bare task, as an audit record and to suppress a reimport.
+    /// Deletes a lead. An attempted or finished one is instead stripped of its details and kept, as an audit record and
+    /// to suppress a reimport.
     fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let mut task = withdraw_lead(before);
         if task.is_attempted() || task.is_finished() || task.case.is_some() {
@@ -276,8 +277,8 @@ fn apply_list_settings(list: &mut LeadList, settings: ListSettings, now: TimeMs)
     before != (list.is_paused, list.priority, list.expires_at)
 }
 
-/// The lead as updated for the end of its list. A callback promised for a case is detached from the list and stays
-/// open.
+/// Returns the lead as it should be stored once its list has expired or been deleted. A callback promised for a case is
+/// detached from the list and stays open.
 fn withdraw_lead(before: &Task) -> Task {
     let mut task = before.clone();
     if task.state.is_open() && task.case.is_some() {
@@ -293,9 +294,9 @@ fn withdraw_lead(before: &Task) -> Task {
     task
 }
 
-/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. Result filters never match
-/// a converted lead.
-fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
+/// Whether a recycle filter selects a lead. Leads awaiting an automatic retry are eligible, but scheduled callbacks are
+/// not. Result filters never match a converted lead.
+fn matches_recycle_filter(filter: &RecycleFilter, task: &Task) -> bool {
     let awaits_retry = task.state == TaskState::Retry && task.tries > 0 && task.agreed_callback.is_none();
     let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|selected| selected == result);
     let has_outcome = |group: &String| {
@@ -306,7 +307,7 @@ fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
     (task.state == TaskState::Done || awaits_retry)
         && match task.lead.closed {
             Some(closure) if has_result(closure.as_str()) => true,
-            // The client's status is newer than the last call.
+            // The status from the client's lead file supersedes the result of the last call.
             Some(LeadClosure::FileStatus) => filter.statuses.iter().any(has_status),
             Some(LeadClosure::ListEnded) | None => {
                 has_result(task.lead_result()) || filter.outcomes.iter().any(has_outcome)

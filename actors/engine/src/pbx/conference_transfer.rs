@@ -36,7 +36,7 @@ impl Engine {
         let transferee = transferee.id;
         self.begin_transfer_ringing(id, leg);
         self.transfer_succeeded(id);
-        self.remove_seat(room, replaced_leg, false);
+        self.remove_room_participant(room, replaced_leg, false);
         // The transferee joins first, because an empty room is cleared.
         self.join_room((id, transferee), room);
         self.add_room_participant(room, transferee, false);
@@ -49,7 +49,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Applies the lock, the slot reserved for a moderator and the limit per extension, not counting `replaced_leg`.
+    /// Whether the room has space for the transferee once `replaced_leg` leaves. Checks the room lock, the slot
+    /// reserved for a moderator, and the limit per extension.
     fn room_admits_transferee(
         &self,
         (call, transferee): (&CallRow, &LegRow),

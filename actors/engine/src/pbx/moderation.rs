@@ -1,7 +1,7 @@
-//! Conference moderation: waiting for a moderator, ending with the last one, and DTMF controls to lock, mute and
-//! remove.
+//! Conference moderation: waiting for a moderator, ending the conference when the last moderator leaves, and DTMF
+//! controls to lock the room and to mute or remove participants.
 //!
-//! Invariant: a room without a moderator is neither locked nor muted, since that could not be undone.
+//! Invariant: a room without a moderator is neither locked nor muted, since no participant could undo that.
 
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::deadline::Deadline;
@@ -51,7 +51,7 @@ impl Engine {
     }
 
     /// Removes a participant, and handles the last moderator leaving. `end_with_moderator` applies only if `may_end`.
-    pub(crate) fn remove_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
+    pub(crate) fn remove_room_participant(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
         let room = self.state.calls.get_mut(&id)?.moderation_mut()?;

@@ -21,7 +21,7 @@ use crate::Engine;
 const FIRST_AGENT_NUMBER: usize = 100;
 
 impl Engine {
-    /// A team lead's team whose name was reused after the grant.
+    /// One of a team lead's teams whose name has been reused for a different team since access was granted.
     pub fn stale_team<'u>(&self, user: &'u UserRow) -> Option<&'u strowger_model::ids::TeamName> {
         let ownership_history = self.ownership_history(&user.access.tenant);
         user.access
@@ -68,7 +68,7 @@ impl Engine {
         }
     }
 
-    /// The author of the current command, if limited to queues.
+    /// The author of the current command as an inviter, if their access is restricted to specific queues.
     fn scoped_inviter(&self, first_id: u64) -> Option<Inviter> {
         let queues = self.state.tokens.get(&self.state.batch.token?)?.spec.queues.clone();
         (self.has_level(3) && !queues.is_empty()).then_some(Inviter { first_id, queues })
@@ -103,7 +103,8 @@ impl Engine {
         Err(Rejection::Conflict(conflict))
     }
 
-    /// A numeric agent id, else the agent's own extension, else the lowest free number.
+    /// Picks an unused agent number: the agent's ID if it is numeric, else the agent's own extension, else the lowest
+    /// free number.
     fn free_agent_number(&self, access: &TokenSpec) -> Option<String> {
         let agent = access.agent.as_ref()?;
         let extension = self.site(&access.tenant)?.agents.get(agent)?.extension.as_ref();
@@ -120,7 +121,7 @@ impl Engine {
         let Some(mut user) = self.state.users.get(name).filter(is_current).cloned() else {
             return Reply::Refused(Rejection::Stale);
         };
-        // The API explains this case, so only a concurrent change gets here.
+        // The API has already rejected this case with a detailed error, so only a concurrent change can reach it.
         if self.is_admin_lockout(self.state.batch.token, &user, &change) {
             return Reply::Refused(Rejection::Stale);
         }
@@ -147,14 +148,14 @@ impl Engine {
             }
             UserChange::Password(hash) => {
                 user.credential = Some(Credential::Password(hash));
-                self.fence_logins(&mut user, self.state.batch.token);
+                self.invalidate_logins(&mut user, self.state.batch.token);
                 "password"
             }
             UserChange::Totp(totp) => {
                 let (key, step) = totp.unzip();
                 user.totp_step = step;
                 self.state.batch.secrets.push((user.totp_secret(), key));
-                self.fence_logins(&mut user, self.state.batch.token);
+                self.invalidate_logins(&mut user, self.state.batch.token);
                 "totp"
             }
             UserChange::Reset(hash) => {
@@ -162,7 +163,7 @@ impl Engine {
                 (user.credential, user.totp_step) = (None, None);
                 (user.pin, user.pin_failures) = (None, None);
                 self.state.batch.secrets.push((user.totp_secret(), None));
-                self.fence_logins(&mut user, None);
+                self.invalidate_logins(&mut user, None);
                 user.inviter = self.scoped_inviter(user.revision);
                 "reset"
             }
@@ -218,7 +219,7 @@ impl Engine {
         let id = self.mint_id();
         user.access_change_id = Some(id);
         self.occupy_extension(user);
-        // The supervisor or client administrator who issued the link may still have it.
+        // Revoke the invitation, because the supervisor or client administrator who issued its link may still have it.
         if old.access.agent.is_some() || old.access.client.is_some() && old.access.client != user.access.client {
             user.invitation = None;
         }
@@ -286,7 +287,7 @@ impl Engine {
         Reply::Token { token, ends_at: Some(expiry) }
     }
 
-    /// Records a login, which has failed if there is no session.
+    /// Records a login attempt in the audit log. `session` is `None` if it failed.
     fn audit_login(&mut self, rows: &mut dyn Rows, name: &str, source: String, session: Option<TokenId>) {
         let kind = if session.is_some() { "user.logged_in" } else { "user.login_failed" };
         self.event(kind, name, []);
@@ -303,8 +304,9 @@ impl Engine {
         self.writer(rows).put(Table::Audit, &key, &row);
     }
 
-    /// Invalidates what was obtained with the previous credentials, except for one session.
-    fn fence_logins(&mut self, user: &mut UserRow, except: Option<TokenId>) {
+    /// Invalidates the sessions and in-flight logins that used the previous credentials, apart from the session
+    /// `except`.
+    fn invalidate_logins(&mut self, user: &mut UserRow, except: Option<TokenId>) {
         user.revision = self.mint_id();
         self.end_sessions(|row| row.spec.name == user.name() && Some(row.id) != except);
     }

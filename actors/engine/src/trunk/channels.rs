@@ -137,8 +137,8 @@ impl Engine {
         }
     }
 
-    /// Seizes a channel for an inbound call. An emergency call gets one even on a full trunk, since the far end has
-    /// found one free.
+    /// Seizes a channel for an inbound call. An emergency call gets one even if we count the trunk as full, since the
+    /// far end evidently had a free channel.
     pub(crate) fn seize_incoming(&mut self, id: CallId, is_emergency: bool) -> Result<(), Cause> {
         let Some(call) = self.state.calls.get(&id) else {
             return Ok(());
@@ -154,7 +154,7 @@ impl Engine {
         if !site.trunks.contains_key(&trunk.1) {
             return Err(Cause::FORBIDDEN);
         }
-        self.flag_forged_calls(&trunk, ack);
+        self.flag_spoofed_calls(&trunk, ack);
         if !is_emergency && !self.has_trunk_capacity(&site, &trunk) {
             self.count_trunk_rejection(&trunk);
             return Err(Cause::CONGESTION);
@@ -336,8 +336,8 @@ impl Engine {
         }
     }
 
-    /// Whether a failed leg is followed by another destination or address of the same trunk, whose result then counts
-    /// for the trunk's health.
+    /// Whether a failed leg is retried at another destination or address of the same trunk. If so, only the retry's
+    /// result counts towards the trunk's health.
     fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
         let call = self.state.calls.get(&id).filter(|_| Self::is_failover_cause(cause))?;
         let failed = call.leg(leg)?;
@@ -421,7 +421,8 @@ impl Engine {
     }
 }
 
-/// The extension whose routes apply. Callbacks and campaign calls are admitted for the unrestricted ones.
+/// The extension whose outbound routes apply. `None` for callbacks and campaign calls, which use only the routes that
+/// are not restricted to particular extensions.
 fn routed_extension<'c>(call: &'c CallRow, forwarded: Option<&'c ForwardInfo>) -> Option<&'c Extension> {
     let caller = call.from.extension.as_ref().filter(|_| call.callback.is_none() && call.task.is_none());
     forwarded.map(|forwarded| &forwarded.by).or(caller)

@@ -1,4 +1,5 @@
-//! The replicated part of cluster time: the date's offset from the stamps, and how much of the date is confirmed.
+//! The replicated part of the cluster clock: the offset between log timestamps and wall-clock time, and a record of
+//! clock steps, so that a wrong date does not make retention delete data early.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,13 +9,14 @@ use crate::time::TimeMs;
 /// A running cluster's date may jump this far ahead without an operator, as when NTP corrects a drifted clock.
 pub const JUMP_MS_MAX: u64 = 3_600_000;
 
-/// The maximum number of stored reversals; beyond it, the smallest is dropped. Every entry rewrites them.
+/// The maximum number of backward steps stored; beyond it, the smallest is dropped. The list is kept short because
+/// every log entry rewrites it.
 const REVERSALS_MAX: usize = 16;
 
 /// The accumulated effect of clock steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockRow {
-    /// The date minus the stamp.
+    /// Wall-clock time minus the log timestamp.
     pub offset_ms: i64,
     /// Plausible downtime that retention has yet to catch up with.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -33,25 +35,26 @@ pub struct ClockRow {
     pub sweep: Option<RedateSweep>,
 }
 
-/// A backward step. Either the date before it or the one after it was wrong.
+/// A backward clock step. Either the date before the step or the date after it was wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Reversal")]
 pub struct ClockReversal {
-    /// Ids from this one on were minted after it.
+    /// The first id minted after the step.
     pub first_id: u64,
-    /// The date after it.
+    /// The date after the step.
     pub to: TimeMs,
-    /// Its size.
+    /// The size of the step.
     pub by_ms: u64,
-    /// The part that did not undo an unconfirmed forward step.
+    /// The part of the step that did not merely undo an unconfirmed forward step.
     pub lost_ms: u64,
-    /// How much of that later steps have restored.
+    /// How much of `lost_ms` later forward steps have restored.
     pub regained_ms: u64,
-    /// The date before the last of those steps. Rows from `to` until then may be backdated by `regained_ms`.
+    /// The date just before the last of those forward steps. Rows dated between `to` and this time may be too early by
+    /// `regained_ms`.
     pub until: TimeMs,
 }
 
-/// The progress of moving campaign tasks, and then cases, back.
+/// The progress of shifting the dates of campaign tasks, and then of cases, after a backward clock correction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedateSweep {
     /// The size of the correction.
@@ -79,7 +82,8 @@ impl ClockRow {
         date.0.saturating_add_signed(self.offset_ms.saturating_neg())
     }
 
-    /// The time from which retention counts for a row dated `at`. `id` is given if it was minted at that time.
+    /// The time from which the retention period runs for a row dated `at`, corrected for backward clock steps. Pass the
+    /// row's `id` if it was minted at that time.
     pub fn written_at(&self, id: Option<u64>, at: TimeMs) -> TimeMs {
         self.reversals.iter().fold(at, |at, step| {
             if id.is_some_and(|id| id < step.first_id) {
@@ -116,15 +120,15 @@ impl ClockRow {
     /// Accounts for a backward step to `to`. Returns the part that undoes unconfirmed forward steps.
     pub fn step_back(&mut self, to: TimeMs, by_ms: u64, first_id: u64) -> u64 {
         let mut lost_ms = by_ms;
-        cancel(&mut lost_ms, &mut self.unconfirmed_ms);
-        cancel(&mut lost_ms, &mut self.lag_ms);
-        // What remains of a corrected jump is the real downtime.
+        cancel_out(&mut lost_ms, &mut self.unconfirmed_ms);
+        cancel_out(&mut lost_ms, &mut self.lag_ms);
+        // After a jump has been corrected, the remaining difference is treated as real downtime.
         if self.unconfirmed_ms <= by_ms.min(OUTAGE_MS_MAX) {
             self.lag_ms += std::mem::take(&mut self.unconfirmed_ms);
         }
         let mut undone = by_ms - lost_ms;
         for step in &mut self.reversals {
-            cancel(&mut undone, &mut step.regained_ms);
+            cancel_out(&mut undone, &mut step.regained_ms);
         }
         self.reversals.push(ClockReversal { first_id, to, by_ms, lost_ms, regained_ms: 0, until: to });
         if self.reversals.len() > REVERSALS_MAX {
@@ -136,7 +140,7 @@ impl ClockRow {
 }
 
 /// Subtracts the smaller amount from both.
-fn cancel(value: &mut u64, other: &mut u64) {
+fn cancel_out(value: &mut u64, other: &mut u64) {
     let common = (*value).min(*other);
     *value -= common;
     *other -= common;

@@ -39,7 +39,7 @@ enum GroupKey {
 }
 
 impl<'a> HostSubnets<'a> {
-    /// Nodes that are down count too, so that a failure changes no plan.
+    /// Includes nodes that are down, so that a node failure does not change the plan.
     pub fn new(nodes: &'a BTreeMap<NodeId, NodeRow>) -> Self {
         let servers = nodes.values().filter(|node| !node.witness);
         Self(servers.map(|node| node.host.networks.as_slice()).collect())
@@ -69,8 +69,9 @@ impl<'a> HostSubnets<'a> {
         plan
     }
 
-    /// Two subnets are different networks if one host could serve both. Otherwise they are alternatives, as with one
-    /// subnet per building. `None` if an address is in no host's subnet.
+    /// Groups the service addresses into networks. Two subnets count as separate networks if one host could serve both.
+    /// Otherwise they are alternative locations of the same network, as with one subnet per building. Returns `None` if
+    /// an address is in no host's subnet.
     pub fn infer_networks(&self, site: &Site) -> Option<Vec<Vec<IpAddr>>> {
         let mut hosts: BTreeMap<IpNet, BTreeSet<usize>> = BTreeMap::new();
         for address in &site.service_addresses {
@@ -85,8 +86,8 @@ impl<'a> HostSubnets<'a> {
             let subnet = self.subnet(*address)?;
             let serving = hosts.get(&subnet)?;
             let is_separate = |other: &IpAddr| {
-                let other_hosts = self.subnet(*other).filter(|other_hosts| *other_hosts != subnet);
-                let other_hosts = other_hosts.and_then(|other_hosts| hosts.get(&other_hosts));
+                let other_hosts = self.subnet(*other).filter(|net| *net != subnet);
+                let other_hosts = other_hosts.and_then(|net| hosts.get(&net));
                 other.is_ipv4() == address.is_ipv4()
                     && other_hosts.is_some_and(|other_hosts| !other_hosts.is_disjoint(serving))
             };

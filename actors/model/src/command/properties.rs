@@ -6,8 +6,8 @@ use crate::ports::FEATURE_LEVEL;
 use crate::site::{DialFormat, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
-    /// True if the command tolerates a few milliseconds of commit delay: nothing waits for a leg's end or partial
-    /// digits, audio is buffered in memory, and a registering phone waits half a second.
+    /// True if the command tolerates a few milliseconds of commit delay. Nothing waits for a leg's end or for partial
+    /// DTMF input, recorded audio is buffered in memory, and a registering phone allows half a second for the response.
     pub fn is_deferrable(&self) -> bool {
         match self {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
@@ -37,7 +37,7 @@ impl Command {
         active >= FEATURE_LEVEL || self.feature_level() <= active
     }
 
-    /// Level 1 or 2, exactly as the level-2 release decides it.
+    /// The level (1 or 2) that the command needs. This must match the level-2 release exactly.
     fn sealed_level(&self) -> u32 {
         match self {
             Self::SiteRollback { .. }
@@ -138,7 +138,7 @@ impl Site {
         if !self.faxes.is_empty() {
             return Some("`[[fax]]`");
         }
-        if let Some(key) = self.network_key() {
+        if let Some(key) = self.level_2_network_key() {
             return Some(key);
         }
         if self

@@ -72,7 +72,8 @@ pub fn is_ambiguous_stop(text: &str) -> bool {
 
 /// True if our latest message is an agent's, and either asks a question or is part of an open conversation.
 pub fn awaits_answer(rows: &dyn RowsRead, row: &ConversationRow) -> bool {
-    let outbound = participants::recent(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
+    let outbound =
+        participants::recent_messages(rows, row).skip_while(|message| message.sender == MessageSender::Customer);
     // The survey follows the agent's last text.
     outbound
         .skip(usize::from(row.survey_pending))

@@ -28,7 +28,7 @@ impl ConversationRow {
 }
 
 /// The latest messages other than notes, newest first.
-pub fn recent<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
+pub fn recent_messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
     let load = move |seq: u32| read::message(rows, MessageId { conversation: row.id, seq });
     let moved = row.merged.len() * limits::MERGED_MESSAGES as usize;
     let mut order: Vec<u32> = (1..=row.messages).rev().take(limits::PARTICIPANT_MESSAGES + moved).collect();
@@ -63,7 +63,7 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
 
 /// The customer, and the senders and recipients of recent messages.
 pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
-    let participants = recent(rows, row).flat_map(|message| envelope_addresses(envelope_of(row, &message)));
+    let participants = recent_messages(rows, row).flat_map(|message| envelope_addresses(envelope_of(row, &message)));
     let mut all: Vec<String> =
         participants.chain([row.party.address.clone()]).map(|address| address.to_lowercase()).collect();
     all.sort();
@@ -90,7 +90,7 @@ pub fn reply_recipients(
     if parent.is_none() {
         // Use the latest inbound message, plus any recipients that agents have added since.
         let mut undelivered = Vec::new();
-        for message in recent(rows, row).filter(|message| !message.content.envelope.is_side_thread) {
+        for message in recent_messages(rows, row).filter(|message| !message.content.envelope.is_side_thread) {
             others.extend(external_addresses(site, row, &message));
             let is_latest_inbound = message.sender == MessageSender::Customer && !message.content.envelope.is_automatic;
             undelivered.extend(message.undelivered.into_iter().filter(|_| message.due.is_none()));
@@ -118,7 +118,7 @@ pub fn reply_recipients(
 pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEnvelope) -> Option<Message> {
     let other = reply.to.first().filter(|_| !row.is_customer_in(reply));
     let mut latest_outbound = None;
-    for message in recent(rows, row) {
+    for message in recent_messages(rows, row) {
         let envelope = envelope_of(row, &message);
         let is_known = other.map_or(!envelope.is_side_thread, |other| envelope.involves(other));
         if !is_known || envelope.is_automatic {
@@ -132,7 +132,8 @@ pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEn
     latest_outbound
 }
 
-/// `None` for a non-participant. Only `From` is checked, so a participant's address in `Reply-To` grants no access.
+/// The sender's role in the conversation, or `None` for a non-participant. Only `From` is checked, so putting a
+/// participant's address in `Reply-To` grants no access.
 pub fn sender_role(rows: &dyn RowsRead, row: &ConversationRow, from: &ConversationParty) -> Option<SenderRole> {
     let (party, author) = (&row.party, author(from));
     let is_same_form = is_same_address(&from.address, &party.address) && from.claimed == party.claimed;
@@ -140,7 +141,7 @@ pub fn sender_role(rows: &dyn RowsRead, row: &ConversationRow, from: &Conversati
         return Some(SenderRole::Customer);
     }
     let mut role = None;
-    for message in recent(rows, row) {
+    for message in recent_messages(rows, row) {
         let (envelope, is_inbound) = (envelope_of(row, &message), message.sender == MessageSender::Customer);
         let is_sender = is_inbound && is_same_address(&envelope.from, author);
         // The customer's address before a correction.

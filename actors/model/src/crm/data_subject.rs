@@ -1,5 +1,5 @@
-//! Data subjects: the customer id, name and numbers by which rows may identify a person, and the redaction of numbers
-//! and ids in free text, whatever their formatting.
+//! Data subjects: the customer id, name and numbers by which rows may identify a person. Also redacts those numbers and
+//! ids in free text, however they are formatted.
 
 use serde::{Deserialize, Serialize};
 
@@ -164,7 +164,7 @@ pub fn redact_numbers(text: &str, predicate: impl Fn(&str) -> bool) -> Option<St
             if significant.count() < DIGITS_MIN {
                 return false;
             }
-            let number = digits(candidate);
+            let number = strip_formatting(candidate);
             number.len() >= DIGITS_MIN && predicate(&number)
         };
         // Try the longest first: a shorter match may be the prefix of another number.
@@ -259,7 +259,7 @@ fn group_ends(bytes: &[u8], at: usize) -> Vec<usize> {
 }
 
 /// Strips the formatting from a number, keeping a leading `+`.
-fn digits(number: &str) -> String {
+fn strip_formatting(number: &str) -> String {
     // In `+49 (0)30 …`, the bracketed trunk prefix is dialled only domestically.
     let mut number = if number.contains('(') { number.replace("(0)", "") } else { number.to_owned() };
     let mut has_plus = number.starts_with('+');

@@ -1,10 +1,10 @@
-//! The predictive pacing model: how many more calls should ring now.
+//! The predictive pacing model, which decides how many more calls to dial now.
 //!
-//! At any future moment, each busy agent and each ringing call occupies an agent with a known probability. A new call
-//! is abandoned if their sum fills the pool when it is answered. Calls are added while that risk is below a threshold,
-//! which rises with the unused abandon budget; this feedback replaces tuning.
+//! Each busy agent and each ringing call has an estimated probability of occupying an agent at a given future time. A
+//! new call is abandoned if all agents are occupied when it is answered. Calls are added while that risk stays below a
+//! threshold. The threshold rises with the unused abandon budget, and this feedback makes manual tuning unnecessary.
 //!
-//! The model is advisory and uses floating point. `apply` never calls it, and enforces the limit independently.
+//! The model is advisory and uses floating point. `apply` never calls it, and enforces the abandon limit independently.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,8 @@ const BUCKET_MS: u64 = 3_000;
 const SAMPLES: u32 = 600;
 /// The number of calls over which the talk time is averaged.
 const TALK_TIME_WINDOW: u64 = 50;
-/// The risk threshold rises by the abandon limit for every this many calls of unused budget.
+/// Each time the unused abandon budget grows by this many calls, the risk threshold rises by an amount equal to the
+/// abandon limit.
 const BUDGET_STEP: f64 = 25.0;
 /// The highest threshold, as a multiple of the limit, so that saved budget is not spent in one burst.
 const THRESHOLD_MAX: f64 = 4.0;
@@ -90,7 +91,7 @@ impl Model {
         match load {
             PacingLoad::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
             PacingLoad::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
-            PacingLoad::Talking { wrap_ms } => float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms),
+            PacingLoad::Talking { wrap_ms } => to_f64(self.talk_ms) / to_f64(self.talk_ms + ahead - wrap_ms),
             PacingLoad::Ringing { age_ms } => {
                 let answers = longer_than(&self.answered, age_ms);
                 // Conditional on the call's age: only calls that rang at least this long are comparable.
@@ -116,7 +117,7 @@ pub enum PacingLoad {
     },
 }
 
-/// The number of occupied agents at one possible moment of a new call's answer.
+/// The forecast number of occupied agents at one of the times at which a new call might be answered.
 struct Forecast {
     /// The fraction of answers that come at this moment.
     weight: f64,
@@ -167,13 +168,13 @@ pub fn calls_to_add(
     if forecasts.is_empty() {
         return 0;
     }
-    let factor = (float(budget) / BUDGET_STEP).min(THRESHOLD_MAX);
+    let factor = (to_f64(budget) / BUDGET_STEP).min(THRESHOLD_MAX);
     let threshold = (f64::from(limit_percent) / 100.0 * factor).min(0.5);
     let ringing = loads.iter().filter(|load| matches!(load, PacingLoad::Ringing { .. }));
     let max = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
     let max = max.min(usize::try_from(budget).unwrap_or(usize::MAX));
     for added in 0..max {
-        if forecasts.iter().map(|forecast| forecast.risk(float(agents))).sum::<f64>() > threshold {
+        if forecasts.iter().map(|forecast| forecast.risk(to_f64(agents))).sum::<f64>() > threshold {
             return added;
         }
         // The added call competes for an agent with the next one, if it is answered first.
@@ -189,9 +190,9 @@ fn longer_than(histogram: &[u32; BUCKETS], ms: u64) -> f64 {
     let bucket = usize::try_from(ms / BUCKET_MS).unwrap_or(BUCKETS);
     let at = |bucket: usize| f64::from(histogram.get(bucket).copied().unwrap_or(0));
     // Interpolated, so that the estimate does not jump at bucket boundaries.
-    at(bucket) - (at(bucket) - at(bucket + 1)) * float(ms % BUCKET_MS) / float(BUCKET_MS)
+    at(bucket) - (at(bucket) - at(bucket + 1)) * to_f64(ms % BUCKET_MS) / to_f64(BUCKET_MS)
 }
 
-fn float(number: impl TryInto<u32>) -> f64 {
+fn to_f64(number: impl TryInto<u32>) -> f64 {
     f64::from(number.try_into().unwrap_or(u32::MAX))
 }

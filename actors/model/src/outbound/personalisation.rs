@@ -87,13 +87,13 @@ pub fn render_template(template: &str, values: &Variables) -> Result<String, Str
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
         let (name, rest) = piece.split_once('}').unwrap_or((piece, ""));
-        text.push_str(values.get(name).ok_or_else(|| no_value(name))?);
+        text.push_str(values.get(name).ok_or_else(|| missing_value_error(name))?);
         text.push_str(rest);
     }
     Ok(text)
 }
 
-fn no_value(name: &str) -> String {
+fn missing_value_error(name: &str) -> String {
     format!("no value for `{name}` in the call list or the customer")
 }
 
@@ -136,7 +136,7 @@ impl ContentSpec {
         })
     }
 
-    /// The call list's values, completed from the customer.
+    /// The values from the call list, with missing ones filled in from the customer's profile.
     fn list_values(
         &self,
         rows: &(impl RowsRead + ?Sized),
@@ -206,7 +206,7 @@ impl ContentSpec {
             name == EMAIL || templates.any(|template| template.contains(&format!("{{{name}}}")))
         };
         if let Some(name) = columns.into_iter().find(|name| !values.contains_key(*name) && is_needed(name)) {
-            return Err(no_value(name));
+            return Err(missing_value_error(name));
         }
         let key =
             values.get(EMAIL).map(|address| address_key(address).ok_or_else(|| "invalid e-mail address".to_owned()));

@@ -75,7 +75,8 @@ pub struct UsageRow {
     /// When its last emergency call started or ended.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergency_at: Option<TimeMs>,
-    /// Its emergency calls, counted while the callback window of the last one is open.
+    /// The number of its recent emergency calls. The count restarts once the callback window of the last one has
+    /// closed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergencies: u32,
 }
@@ -173,7 +174,7 @@ impl UsageRow {
 
     /// Flags an anomaly for the next hour. Returns it if it is new.
     fn flag_anomaly(&mut self, anomaly: UsageAnomaly, now: TimeMs) -> Option<UsageAnomaly> {
-        let previous = self.anomaly.map(|(previous, _)| previous);
+        let previous = self.anomaly.map(|(anomaly, _)| anomaly);
         self.anomaly = Some((anomaly, now.plus(limits::USAGE_WINDOW_MS)));
         (previous != Some(anomaly)).then_some(anomaly)
     }

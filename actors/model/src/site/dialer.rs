@@ -8,7 +8,7 @@ use crate::ids::BlobId;
 /// The default distance between the two blending thresholds, in percentage points.
 const HYSTERESIS: u64 = 10;
 
-/// The dialer settings of a campaign. Any but the defaults need feature level 2.
+/// The dialer settings of a campaign. Non-default values require feature level 2.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct DialerSpec {
@@ -21,18 +21,18 @@ pub struct DialerSpec {
     pub ring_ms: u64,
     /// Every requested call starts with a preview of at most this length, ms.
     pub preview_ms: Option<u64>,
-    /// The calling hours apply in the callee's time zone.
+    /// Evaluates the calling hours in the callee's time zone.
     pub local_hours: bool,
-    /// The queue's agents leave the campaign below this service level.
+    /// When the queue's service level falls below this percentage, its agents leave the campaign to take inbound calls.
     pub blend_below_percent: Option<u64>,
-    /// The service level at which they return.
+    /// The service level at which those agents return to the campaign.
     pub blend_resume_percent: Option<u64>,
 }
 
 impl DialerSpec {
-    /// Whether the agents should be blended to inbound calls at this service level, which is `None` if there were no
-    /// calls.
-    pub fn blends(&self, is_blended: bool, sl_permille: Option<u64>) -> bool {
+    /// Whether the agents should take inbound calls instead of campaign calls. `is_blended` is the current state, for
+    /// hysteresis, and `sl_permille` is `None` if there were no calls.
+    pub fn should_blend(&self, is_blended: bool, sl_permille: Option<u64>) -> bool {
         let (Some(below), Some(level)) = (self.blend_below_percent, sl_permille) else {
             return false;
         };

@@ -34,7 +34,7 @@ impl Web {
 pub struct TurnSpec {
     /// `turn:` and `turns:` URIs (RFC 7065).
     pub urls: Vec<String>,
-    /// A static user. Without one, temporary credentials are derived from the secret.
+    /// A static user name. Without one, temporary credentials are derived from the secret.
     pub user: Option<String>,
 }
 
@@ -44,7 +44,7 @@ impl TurnSpec {
     }
 }
 
-/// Authentication at an HTTP API. Exactly one of `header`, `user` and `token_url` is set.
+/// Credentials for an HTTP API. Exactly one of `header`, `user` and `token_url` is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredentialSpec {
     /// The integrations that send it, such as `webhook:shop`.
@@ -80,7 +80,7 @@ impl CredentialSpec {
 pub struct JsonSource {
     /// The path of the customer array. `None` if the source is not JSON.
     pub items: Option<String>,
-    /// The path within an item, by column.
+    /// Maps each customer column to the path of its value within an item.
     pub fields: BTreeMap<String, String>,
     /// The path of the next page's URL or cursor.
     pub next_page: Option<String>,
@@ -117,8 +117,8 @@ impl Site {
         self.credentials.iter().find(|(_, spec)| spec.applies_to.iter().any(|name| name == integration))
     }
 
-    /// The secrets of credentials, accounts and TURN servers, each bound to all its recipients, so that no edit
-    /// can redirect a stored secret.
+    /// Maps the name of each credential, account, transcription and TURN secret to all the URLs that it is sent to.
+    /// Binding a secret to its recipients prevents a site edit from redirecting it to another host.
     pub(super) fn network_secrets(&self) -> BTreeMap<LookupName, LookupSource> {
         let mut secrets = BTreeMap::new();
         for (name, spec) in self.transcription.iter().filter(|(_, spec)| spec.has_secret) {
@@ -143,7 +143,7 @@ impl Site {
             }
         }
         for (name, spec) in &self.turn {
-            // With a user, browsers receive the secret itself.
+            // With a static user, browsers receive the secret itself, so the user is part of the binding too.
             let user = spec.user.as_deref().unwrap_or_default();
             let recipients = format!("{user} {}", spec.urls.join(" "));
             secrets.insert(TurnSpec::secret(name), LookupSource::Url(recipients));
@@ -151,8 +151,8 @@ impl Site {
         secrets
     }
 
-    /// The first of this module's site keys that is set, if any. All need feature level 2.
-    pub(crate) fn network_key(&self) -> Option<&'static str> {
+    /// The name of a configured network setting that requires feature level 2, if any.
+    pub(crate) fn level_2_network_key(&self) -> Option<&'static str> {
         let keys = [
             (!self.transcription.is_empty(), "[[transcription]]"),
             (!self.keywords.is_empty(), "[[keyword]]"),

@@ -20,13 +20,13 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// True if this service level crosses the threshold that currently applies.
+    /// True if this service level should switch the campaign's agents to inbound calls, or back to the campaign.
     pub fn crosses_blend_threshold(&self, key: &TenantKey<CampaignName>, sl_permille: Option<u64>) -> bool {
         let is_blended = self.campaigns.get(key).is_some_and(|row| row.is_blended);
-        self.campaign_spec(key).is_some_and(|spec| spec.dialer.blends(is_blended, sl_permille) != is_blended)
+        self.campaign_spec(key).is_some_and(|spec| spec.dialer.should_blend(is_blended, sl_permille) != is_blended)
     }
 
-    /// True while an agent has left a campaign for inbound calls.
+    /// True while call blending has moved this agent from the campaign to inbound calls.
     pub fn is_blended_out(&self, agent: &TenantKey<AgentId>, name: &CampaignName, spec: &CampaignSpec) -> bool {
         if spec.dialer.blend_below_percent.is_none() {
             return false;
@@ -45,7 +45,7 @@ pub struct PendingTaskCalls {
     pub task_requests: Vec<(CallId, TenantKey<Extension>)>,
     /// Callers who opted out of further calls in a flow.
     pub opt_outs: Vec<(TenantId, E164, CallId)>,
-    /// Surplus calls that have reached an agent.
+    /// Surplus calls (dialled without a reserved agent) that have reached an agent.
     pub connected: Vec<CallId>,
     /// Survey calls that may have a new answer.
     pub respondents: Vec<CallId>,
@@ -53,17 +53,18 @@ pub struct PendingTaskCalls {
     pub refunds: Vec<(TenantKey<CallProvider>, TaskId, CallId)>,
     /// The number of this entry's CDRs already processed.
     pub records: usize,
-    /// A step of the lists' bulk operations is due.
+    /// The next batch of a bulk operation on lead lists is due.
     pub sweeps_lists: bool,
 }
 
-/// True if a customer who was listed at `at` may not be listed again yet.
+/// True if a customer who was added to the campaign at `at` may not be added again yet.
 pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
     spec.repeat_ms.is_none_or(|repeat_ms| now.since(at) < repeat_ms)
 }
 
 impl State {
-    /// A campaign's calls in wrap-up. Each may yet be marked as an answering machine, so it earns no abandon budget.
+    /// The number of a campaign's calls that are in wrap-up. The agent may still mark such a call as an answering
+    /// machine, so it does not yet count towards the abandon budget.
     pub(crate) fn calls_in_wrap_up(&self, (tenant, campaign): &TenantKey<CampaignName>) -> u64 {
         let in_wrap_up = self.agents.values().filter(|agent| {
             matches!(agent.activity, AgentActivity::WrapUp(_))
@@ -77,11 +78,11 @@ impl State {
     }
 }
 
-/// The message header that names its task.
+/// The header that links a campaign message to its task.
 pub const TASK_HEADER: &str = "task";
 
 impl State {
-    /// Until when a carrier may deliver a campaign message, at most `limit`. `None` for other messages.
+    /// The latest time at which a carrier may deliver a campaign message, capped at `limit`. `None` for other messages.
     pub fn delivery_deadline(
         &self,
         rows: &dyn strowger_model::ports::RowsRead,

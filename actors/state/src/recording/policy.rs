@@ -18,7 +18,7 @@ impl State {
         let legs = call.connected_legs().filter_map(|leg| self.leg_rule(site, call, leg));
         let rule = agents.chain(legs).chain(self.rule_without_agents(call)).max()?;
         // Checked last, because it scans all agents of the site.
-        let is_barred = || call.connected_legs().any(|leg| self.is_unrecorded_home(call, leg));
+        let is_barred = || call.connected_legs().any(|leg| self.is_unrecorded_agent_extension(call, leg));
         let is_never = rule == RecordRule::Never || is_barred();
         Some(if is_never { RecordRule::Never } else { rule })
     }
@@ -41,7 +41,7 @@ impl State {
         if !self.has_level(2) {
             return numbers.max(queues.next().flatten());
         }
-        // A queue without a rule keeps that of the queue before it.
+        // If the latest queue has no rule, the rule of the previous queue still applies.
         let specific = numbers.max(queues.flatten().next()).max(campaign_rule(site, call));
         let client_rule = || {
             let client = self.client_in_queue(call, None)?;
@@ -50,9 +50,9 @@ impl State {
         specific.or_else(client_rule).max(call.recording.inherited)
     }
 
-    /// True if no agent is signed in at a leg's extension, but it is the home extension of a never-recorded agent, who
-    /// may be using it anyway.
-    fn is_unrecorded_home(&self, call: &CallRow, leg: &LegRow) -> bool {
+    /// True if the leg is at the home extension of an agent who must never be recorded, and no agent is signed in
+    /// there. That agent may be using the phone without signing in.
+    fn is_unrecorded_agent_extension(&self, call: &CallRow, leg: &LegRow) -> bool {
         let home = self.party_at(call, leg).extension;
         if home.is_none() || self.agent_of_leg(call, leg).is_some() {
             return false;

@@ -1,4 +1,5 @@
-//! After a failover, a call rings again only if its previous owner cannot have rejected it.
+//! Call admission across a failover: the new owner rings the callee only if the previous owner cannot have rejected the
+//! caller already.
 
 use super::*;
 
@@ -9,7 +10,7 @@ async fn fixture_with_invite_age(age_ms: u64) -> Fixture {
     fixture
 }
 
-/// Takes over a call whose first owner never learned of the commit.
+/// Fails a call over from node 2, which went down before it learned that the call's arrival was committed.
 async fn take_over(fixture: &mut Fixture) -> (CallId, LegId) {
     let (node, incarnation) = (NodeId(2), 1);
     fixture.commit(&Command::NodeUp {
@@ -66,7 +67,7 @@ async fn a_ringing_call_is_confirmed_once_and_survives_a_slow_failover() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_live_owner_confirms_a_call_that_has_moved_away() {
+async fn previous_owner_still_confirms_call_after_epoch_change() {
     let mut fixture = fixture_with_invite_age(7_000).await;
     let (call, caller) = fixture.call("1090").await;
     let invite = format!("invite {}", fixture.far_leg(call).n());

@@ -11,13 +11,14 @@ use super::{
 };
 
 impl App {
-    /// The agent has confirmed or cancelled the input, so the next key is a shortcut.
+    /// Returns to normal mode after the agent confirms or cancels an input. The next key counts as a shortcut
+    /// immediately.
     pub(super) fn end_input(&mut self, now: i64) {
         self.mode = Mode::Normal;
         self.typed_at = now - TYPING_MS;
     }
 
-    /// The call for the current input has ended. Its text has been flushed, and further typing must not trigger
+    /// Closes an input whose call has ended. Its text has already been flushed, and further typing must not trigger
     /// shortcuts.
     pub(super) fn expire_input(&mut self) {
         match self.mode {
@@ -34,7 +35,8 @@ impl App {
         }
     }
 
-    /// Cancels a selection or text input. If typing had begun, the rest of it does not trigger shortcuts.
+    /// Cancels a selection or text input. If the agent had started typing, further keys are ignored instead of
+    /// triggering shortcuts.
     pub(super) fn cancel_input(&mut self) {
         self.mode = match &self.mode {
             Mode::Normal | Mode::Choice(_) => Mode::Normal,
@@ -43,11 +45,12 @@ impl App {
         };
     }
 
-    /// The phone starts ringing. Closes the input so that the next key can answer, unless the agent is still typing.
-    pub(super) fn yield_to_ringing(&mut self) {
+    /// Closes the input when the phone starts ringing, so that the next key can answer the call, unless the agent is
+    /// still typing.
+    pub(super) fn close_input_for_ringing(&mut self) {
         match &self.mode {
             Mode::Note => {}
-            // These do not depend on a call.
+            // Case notes and FAQ searches do not belong to a call, so they stay open.
             Mode::Typing(AgentKeyAction::CaseNote | AgentKeyAction::Search, typed) if !typed.is_empty() => {}
             _ => self.cancel_input(),
         }
@@ -75,7 +78,7 @@ impl App {
         unsaved
     }
 
-    /// Closes and sends the note. The next note is for the current call.
+    /// Closes and sends the note, then starts a new one if the call has changed.
     pub(super) fn end_note(&mut self, now: i64) -> Vec<Effect> {
         self.end_input(now);
         let unsaved = self.send_note();
@@ -98,14 +101,14 @@ impl App {
     fn is_probably_text(&mut self, c: char, now: i64) -> bool {
         let is_idle = now - self.typed_at >= TYPING_MS;
         if !self.is_shortcut(c, now) {
-            // Text never starts with a space.
+            // A space after an idle period does not count as typing, since text never starts with one.
             if c != ' ' || !is_idle {
                 self.typed_at = now;
             }
             self.suppressed_key = None;
             return false;
         }
-        // These open a text input themselves, which absorbs the characters that follow.
+        // These shortcuts are never suppressed, because they open a text input that absorbs the characters that follow.
         let begins_text = matches!(c, 'n' | 'f');
         // With rapid repeated presses, the delay is measured from the first.
         let first = self.suppressed_key.filter(|(previous, _)| *previous == c);

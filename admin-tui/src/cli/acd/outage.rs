@@ -52,7 +52,7 @@ pub struct StartArgs {
     #[arg(long = "from", value_name = "CALLER", value_delimiter = ',')]
     callers: Vec<String>,
     /// Duration, such as 30m or 1d (default 4h)
-    #[arg(long = "for", value_name = "TIME", value_parser = crate::text::duration_s)]
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::text::parse_duration_s)]
     for_s: Option<u64>,
     /// Do not offer a callback
     #[arg(long)]
@@ -96,7 +96,7 @@ fn sole_outage_id(session: &Session) -> Result<String, Failure> {
     }
 }
 
-/// Reads one byte beyond the limit, so that the node rejects an oversized file.
+/// Reads an audio file, up to one byte more than the size limit so that the node detects and rejects an oversized file.
 fn read_audio_file(path: &Path) -> Result<OutageFile, Failure> {
     let limit = u64::try_from(OUTAGE_FILE_BYTES_MAX + 1).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();

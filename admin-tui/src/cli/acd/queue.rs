@@ -31,7 +31,7 @@ pub enum QueueVerb {
         /// Agent ID or name
         agent: String,
         /// Assign the agent for this long, such as 30m or 1h, waiving the queue's skills
-        #[arg(long = "for", value_name = "TIME", value_parser = crate::text::duration_s)]
+        #[arg(long = "for", value_name = "TIME", value_parser = crate::text::parse_duration_s)]
         for_s: Option<u64>,
     },
     /// Remove an agent from a queue, or end a temporary assignment

@@ -279,7 +279,7 @@ fn render_detail(mut record: Value, zone: &TimeZone) -> String {
     describe_status(&mut record);
     for segment in items_mut(&mut record, "segments") {
         for end in ["from", "to"] {
-            let time = segment[end].as_str().map(|time| text::local(time, zone));
+            let time = segment[end].as_str().map(|time| text::format_local_time(time, zone));
             segment[end] = time.into();
         }
     }
@@ -289,13 +289,13 @@ fn render_detail(mut record: Value, zone: &TimeZone) -> String {
             200 => "done",
             482 => "target already in the call",
             487 => "cancelled",
-            _ => reason(status, 0),
+            _ => failure_reason(status, 0),
         };
         transfer["status"] = format!("{status} {description}").trim_end().into();
     }
     let mut tables = String::new();
     for (field, shape) in SUBTABLES {
-        // An empty list needs no table: it stays a line like the other fields.
+        // An empty list gets no table, and is shown as an ordinary field instead.
         let has_items = items_mut(&mut record, field).next().is_some();
         let fields = record.as_object_mut().filter(|_| has_items);
         if let Some(Value::Array(items)) = fields.and_then(|fields| fields.remove(field)) {
@@ -353,16 +353,16 @@ fn describe_status(record: &mut Value) {
     record["sip_status"] = description.into();
 }
 
-/// The SIP status of a record, with the trunk that caused it or its reason.
+/// Formats a record's SIP status, followed by the trunk failure that caused it or else by its description.
 pub(crate) fn status_text(record: &Value) -> String {
     let [status, q850] = ["sip_status", "q850"].map(|field| record[field].as_u64().unwrap_or(0));
     let failure = record["trunk_failure"].as_str().filter(|_| status >= 300);
-    let text = format!("{status} {}", failure.unwrap_or(reason(status, q850)));
+    let text = format!("{status} {}", failure.unwrap_or(failure_reason(status, q850)));
     text.trim_end().to_owned()
 }
 
 /// Describes why a call failed, from the caller's SIP status and the Q.850 cause; empty if unknown.
-fn reason(status: u64, q850: u64) -> &'static str {
+fn failure_reason(status: u64, q850: u64) -> &'static str {
     match (status, q850) {
         (403, 29 | 47 | 63) => "too many calls",
         (403, 50) => "limit reached",
@@ -394,8 +394,8 @@ fn reason(status: u64, q850: u64) -> &'static str {
     }
 }
 
-/// Prints a pagination hint on stderr. For machine-readable output with an explicit limit it is omitted, since the last
-/// record has the cursor.
+/// Prints a pagination hint on stderr. It is omitted for JSON and CSV output with an explicit limit, since scripts can
+/// take the cursor from the last record.
 fn print_pagination_hint(output: Output, newest_first: bool, is_default_limit: bool, next: &str) {
     let (direction, option) = if newest_first { ("older", "--before") } else { ("newer", "--after") };
     match output {
@@ -445,7 +445,7 @@ fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
 
 /// Resolves a relative time for the API: `10m` means ten minutes ago.
 pub fn resolve_time(text: &str, now: jiff::Timestamp) -> String {
-    let ago = text::duration_s(text).ok();
+    let ago = text::parse_duration_s(text).ok();
     let ago = ago.and_then(|seconds| i64::try_from(seconds).ok());
     let then = ago.and_then(|ago| now.checked_sub(jiff::SignedDuration::from_secs(ago)).ok());
     then.map_or_else(|| text.to_owned(), |then| then.to_string())

@@ -39,7 +39,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         Err(_) => TransferStatus::Unknown,
     };
     let (label, text) = match status {
-        TransferStatus::Ended(TransferResult::Failed(reason)) => return Err(failed(reason)),
+        TransferStatus::Ended(TransferResult::Failed(reason)) => return Err(transfer_failure(reason)),
         TransferStatus::Ended(TransferResult::Completed) => ("taken", "done\n"),
         TransferStatus::Ringing => ("rings", "transfer started: no answer yet\n"),
         TransferStatus::Unknown => ("unknown", "transfer started: result unknown; see `strowger call list`\n"),
@@ -70,8 +70,8 @@ async fn await_result(mut stream: EventStream, transfer: &Transfer, timeout: Dur
     }
 }
 
-/// Uses the same error code as the PBX does for a transfer that fails immediately.
-fn failed(reason: &str) -> Failure {
+/// Builds the error for a failed transfer, with the same code that the PBX returns when a transfer fails immediately.
+fn transfer_failure(reason: &str) -> Failure {
     let next = "check the call's current parties with `strowger call list`";
     Failure::refused("SW0604", &format!("transfer failed: {reason}"), next)
 }

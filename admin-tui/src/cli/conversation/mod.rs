@@ -233,9 +233,10 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// A duration is resolved here. An absolute time is parsed by the node, in the site's time zone.
+/// Builds a snooze command. A duration is converted to an end time here; an absolute time is left for the node to parse
+/// in the site's time zone.
 fn snooze(until: String) -> ConversationCommand {
-    let end = text::duration_s(&until)
+    let end = text::parse_duration_s(&until)
         .ok()
         .and_then(|seconds| jiff::Timestamp::now().checked_add(std::time::Duration::from_secs(seconds)).ok());
     ConversationCommand::Snooze { until: end.map_or(until, |end| end.to_string()) }
@@ -247,7 +248,7 @@ fn send_command(session: &Session, id: &str, command: &ConversationCommand) -> R
 }
 
 fn print_conversation(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
-    session.summary(&shape::CONVERSATION, conversation, "done\n")
+    session.print_summary(&shape::CONVERSATION, conversation, "done\n")
 }
 
 fn print_message(session: &Session, message: Value) -> Result<Exit, Failure> {
@@ -298,7 +299,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     let mut messages: Vec<ConversationMessage> = Vec::new();
     loop {
         let after = messages.last().map_or(0, |message| message.seq);
-        // Forty messages of the maximum size still fit into a response.
+        // Fetch 40 messages at a time, which fit into one response even at the maximum message size.
         let page = session.client.call(ops::interaction_transcript(id).param("after", after).param("limit", 40))?;
         if page.is_empty() {
             break;
@@ -329,13 +330,15 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     }
 }
 
-/// The body is quoted, so that it cannot imitate the header of another message.
+/// Formats one message. Its body is quoted, so that it cannot imitate the header of another message.
 fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) -> String {
     let ConversationMessage { seq, sender, status, .. } = message;
     let sender = if message.third_party { "participant" } else { sender.as_str() };
     let author = message.author.as_ref().map(|author| format!(" {author}")).unwrap_or_default();
-    let mut lines =
-        vec![String::new(), format!("#{seq}  {}  {sender}{author}  {status}", text::local(&message.at, zone))];
+    let mut lines = vec![
+        String::new(),
+        format!("#{seq}  {}  {sender}{author}  {status}", text::format_local_time(&message.at, zone)),
+    ];
     for (name, addresses) in [
         ("from", message.from.as_slice()),
         ("to", message.to.as_slice()),

@@ -1,4 +1,5 @@
-//! The derived verbs, grouped by domain. Within a family they are in `--help` order.
+//! The table of subcommands that are generated from API operations, grouped by domain. Within a command group they are
+//! in `--help` order.
 
 use strowger_api::ops;
 
@@ -108,7 +109,7 @@ pub(super) static VERBS: &[DerivedVerb] = &[
         ops::phone_show::OPERATION, &[("MAC", "MAC address")], Shaped(&shape::PHONE)),
     verb("phone", "renew", "Allow a phone to fetch a password again, for example after a factory reset",
         ops::phone_renew::OPERATION, &[("MAC", "MAC address")],
-        With(|session, phone| session.summary(&shape::PHONE, &phone, "done; restart the phone\n"))),
+        With(|session, phone| session.print_summary(&shape::PHONE, &phone, "done; restart the phone\n"))),
     verb("phone", "remove", "Remove a phone and revoke its credentials",
         ops::phone_remove::OPERATION, &[("MAC", "MAC address")], Line("done")),
 

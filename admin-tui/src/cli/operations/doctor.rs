@@ -43,7 +43,7 @@ struct Check {
 }
 
 impl Check {
-    /// For checks of replicated state: without quorum it may be stale, so a pass becomes `Unknown`.
+    /// Downgrades a pass to `Unknown` if there is no quorum, since the replicated state may then be stale.
     fn needs_quorum(mut self, alarms: &[Alarm]) -> Self {
         if self.outcome == Outcome::Passed && alarms.iter().any(|alarm| alarm.code == "SW0605") {
             self.outcome = Outcome::Unknown;
@@ -52,7 +52,8 @@ impl Check {
         self
     }
 
-    /// For findings about other nodes. Without a leader, this node cannot tell their failure from a partition.
+    /// Qualifies findings about other nodes if this node sees no leader, since it cannot then distinguish their failure
+    /// from a network partition.
     fn needs_leader(mut self, nodes: &[Node]) -> Self {
         let has_findings = matches!(self.outcome, Outcome::Failed | Outcome::Warning);
         if has_findings && nodes.iter().all(|node| node.role != "leader") {
@@ -64,7 +65,7 @@ impl Check {
         self
     }
 
-    /// For checks of per-node status: a pass becomes `Unknown` if any node did not respond.
+    /// Downgrades a pass to `Unknown` if any node did not respond.
     fn needs_all_nodes(mut self, nodes: &[Node]) -> Self {
         let unresponsive = nodes.iter().filter(|node| node.applied.is_none());
         let unresponsive: Vec<&str> = unresponsive.map(|node| node.id.as_str()).collect();
@@ -273,9 +274,10 @@ fn check_versions(nodes: &[Node]) -> Check {
     check("one program version", &problems, groups.join(""))
 }
 
-/// Nodes renew their certificates well before the margin, so a closer expiry indicates failed renewal or a wrong clock.
+/// Fails if a certificate is close to expiry. Nodes renew theirs well in advance, so that indicates a failed renewal or
+/// a wrong clock.
 fn check_certificate_expiry(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> Check {
-    let local_time = |expiry: &jiff::Timestamp| text::local(&expiry.to_string(), zone);
+    let local_time = |expiry: &jiff::Timestamp| text::format_local_time(&expiry.to_string(), zone);
     let (mut problems, mut expiries) = (Vec::new(), Vec::new());
     for node in nodes {
         for (name, expiry, margin) in [
@@ -323,7 +325,7 @@ fn check_service_addresses(cluster: &Cluster, nodes: &[Node]) -> Check {
     check(SERVICE_ADDRESSES, &problems, format!("{} of {0}", cluster.service_addresses.len()))
 }
 
-/// Finds unusable trunks, including those known only from the rejected-calls alarm. Registration is checked directly,
+/// Finds trunks that are down or, according to an alarm, reject our calls. Registration status is checked directly,
 /// because its alarm is delayed by a minute.
 fn check_trunks(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
     // A registration stays valid until it expires, even after the registrar rejects a refresh.
@@ -368,8 +370,8 @@ fn check_trunks(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
 
 const TRUNKS: &str = "trunks can be used";
 
-/// Finds unregistered extensions with a recent authentication failure, and phones that use an unknown extension, which
-/// an alarm reports.
+/// Finds unregistered extensions with a recent authentication failure, and includes the alarm for phones that use an
+/// unknown extension.
 fn check_phone_auth(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
     let rejected = extensions.iter().filter(|extension| extension.registrations == 0);
     let rejected = rejected.filter_map(|extension| Some((&extension.extension, extension.last_rejection.as_ref()?)));
@@ -405,15 +407,16 @@ fn check_queue_stats(stats: &[CallStats]) -> Check {
     check("offered is the sum of its parts", &problems, format!("{} queues", stats.len()))
 }
 
-/// Each node checks its invariants every second; the responding node reports a violation as an alarm.
+/// Reports invariant violations. Each node checks its invariants every second, and the responding node raises an alarm
+/// for a violation.
 fn check_invariants(overview: &Overview) -> Check {
     let alarms = overview.alarms.iter();
     let problems: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
     check("invariants hold", &problems, "checked every second".to_owned())
 }
 
-/// The leader counts recordings with only one copy, and each node reports whether its active recordings are being
-/// replicated.
+/// Reports the recording replication alarms: the leader counts recordings with only one copy, and each node reports
+/// whether its active recordings are being replicated.
 fn check_recording_replication(nodes: u64, alarms: &[Alarm]) -> Check {
     let name = "recordings are on two nodes";
     if nodes < 2 {
@@ -427,7 +430,7 @@ fn check_recording_replication(nodes: u64, alarms: &[Alarm]) -> Check {
     check(name, &unreplicated, ok_detail).with_severity(Outcome::Warning)
 }
 
-/// Each node probes its modem, and raises an alarm if that fails.
+/// Reports the fax alarms. Each node probes its fax modem, and raises an alarm if that fails.
 fn check_fax(alarms: &[Alarm]) -> Check {
     let lacks_modem = alarms.iter().any(|alarm| alarm.code == "SW0840" && alarm.severity != "warning");
     let problems = ["SW0840", "SW0842", "SW0843"].map(|code| alarms_with_remedy(alarms, code)).concat();
@@ -438,7 +441,8 @@ fn check_fax(alarms: &[Alarm]) -> Check {
     })
 }
 
-/// Nodes take a daily backup, and raise an alarm if it fails or the latest one is stale.
+/// Checks that a recent backup exists and its key has been exported. Nodes raise an alarm if the daily backup fails or
+/// the latest one is stale.
 fn check_backup(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check {
     let name = "a backup is there";
     let problems = alarms_with_remedy(alarms, "SW0128");
@@ -450,7 +454,7 @@ fn check_backup(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check {
             "no backup yet: run `strowgerd backup --to DIR` on a node; the package also schedules a nightly backup";
         return check(name, &[note.to_owned()], String::new()).with_severity(Outcome::Note);
     };
-    let newest = text::local(newest, zone);
+    let newest = text::format_local_time(newest, zone);
     if !cluster.key_saved {
         let warning = format!(
             "latest backup {newest}, but its password encryption key has not been exported: run \
@@ -513,7 +517,8 @@ fn check_alarms(overview: &Overview) -> Check {
     check("no alarms", &alarms, "none".to_owned()).with_severity(outcome)
 }
 
-/// The display form of a check name or result. Scripts match on the JSON and CSV values, so only tables differ.
+/// Maps a check name or result to its label in table output. JSON and CSV keep the original values, because scripts
+/// match on them.
 fn label(output: Output, value: &str) -> &str {
     if output != Output::Table {
         return value;

@@ -86,7 +86,7 @@ fn format_event(output: Output, zone: &TimeZone, event: &Event, value: &Value) -
     match output {
         Output::Json => render::json_line(value),
         Output::Table => {
-            let time = text::local(&event.at, zone);
+            let time = text::format_local_time(&event.at, zone);
             render::localise(&mut extra, zone);
             let kind = text::fit(&text::sanitise(&event.kind), 20);
             let entity = text::sanitise(&event.entity);

@@ -120,10 +120,14 @@ fn infer_number_columns(table: &mut Table) {
         let matching = cells.clone().filter(|text| predicate(text)).count();
         matching > 0 && 2 * matching >= cells.count()
     };
-    let is_bare = |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
+    let is_digits_of_length = |length| move |text: &str| text.len() == length && cell::count_digits(text) == length;
     let is_unknown = !table.has("number");
     // The US National Do Not Call Registry writes `202,5550101`.
-    if is_unknown && mostly(0, &is_bare(3)) && mostly(1, &is_bare(7)) && !table.columns[0].is_mapped {
+    if is_unknown
+        && mostly(0, &is_digits_of_length(3))
+        && mostly(1, &is_digits_of_length(7))
+        && !table.columns[0].is_mapped
+    {
         table.columns[0].field = Some("area_code".to_owned());
     }
     let accepts_bare = is_unknown && !(0..table.columns.len()).any(|index| mostly(index, &is_formatted));
@@ -141,12 +145,12 @@ fn infer_number_columns(table: &mut Table) {
 /// Extracts a row's numbers, along with any reason to reject the row.
 fn extract_numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<String>) {
     let (country, area) = (table.value(row, "country_code"), table.value(row, "area_code"));
-    // Every cell is searched, so other defects of the row cannot hide a number.
+    // Other row errors are ignored, because every cell is searched and so they cannot hide a number.
     let is_too_wide = row.cells.len() > table.columns.len();
     let (mut numbers, mut problem) = (Vec::new(), row.error.clone().filter(|_| is_too_wide));
     for (column, text) in table.columns.iter().zip(&row.cells) {
         let is_exempt = column.is_mapped || (is_non_phone_heading(&column.heading) && !is_formatted(text));
-        // In a row that is too wide, cells may have shifted.
+        // If the row has too many cells, they may be misaligned with the columns, so the number column is not trusted.
         if column.field.as_deref() == Some("number") && !is_too_wide {
             numbers.extend(
                 cell::split_phones(text).iter().map(|number| crm::with_prefixes(number, country, area, locale)),

@@ -158,7 +158,7 @@ fn recycle(session: &Session, target: &ListRef, selection: &RecycleRequest) -> R
             status["not_recycled"]
         );
     }
-    session.summary(&shape::LEAD_LIST, &status, &format!("{} leads recycled\n", status["recycled"]))
+    session.print_summary(&shape::LEAD_LIST, &status, &format!("{} leads recycled\n", status["recycled"]))
 }
 
 fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) -> Result<Exit, Failure> {

@@ -25,7 +25,7 @@ pub enum HoursVerb {
         /// Name in the site configuration
         name: String,
         /// Duration, such as 90s, 30m, 2h or 1d
-        #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
+        #[arg(long = "for", value_name = "TIME", value_parser = text::parse_duration_s)]
         for_s: u64,
     },
     /// Temporarily override the schedule to closed
@@ -33,7 +33,7 @@ pub enum HoursVerb {
         /// Name in the site configuration
         name: String,
         /// Duration, such as 90s, 30m, 2h or 1d
-        #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
+        #[arg(long = "for", value_name = "TIME", value_parser = text::parse_duration_s)]
         for_s: u64,
     },
     /// Clear the override and resume the schedule

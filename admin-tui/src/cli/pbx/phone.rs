@@ -46,7 +46,7 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
             let request =
                 PhoneRequest { mac, extensions, model, label: label.unwrap_or_default(), blf_keys, auto_answer };
             let phone = session.client.send(ops::phone_add().json(), &request)?;
-            session.summary(&shape::PHONE, &phone, &provisioning_hint("the phone", &phone))
+            session.print_summary(&shape::PHONE, &phone, &provisioning_hint("the phone", &phone))
         }
         PhoneVerb::Import(args) => import(session, &args),
     }

@@ -17,7 +17,7 @@ pub enum BanVerb {
         /// IP address or network, such as 198.51.100.0/24
         source: String,
         /// Duration, such as 90s, 30m, 2h or 1d
-        #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s, default_value = "1d")]
+        #[arg(long = "for", value_name = "TIME", value_parser = text::parse_duration_s, default_value = "1d")]
         for_s: u64,
         /// Reason shown in the ban list
         #[arg(long, value_name = "TEXT")]

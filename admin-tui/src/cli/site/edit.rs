@@ -13,7 +13,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
 use crate::{limits, text};
 
-/// Keys whose entries have paths of their own, such as `agent.a1.skills.french`.
+/// Keys whose values are tables, so that a path can address a single entry, as in `agent.a1.skills.french`.
 const TABLE_KEYS: [&str; 4] = ["skills", "capacity", "keys", "retry"];
 
 const SETTING: Shape = Shape {
@@ -48,7 +48,8 @@ pub struct ObjectArgs {
     options: ChangeOptions,
 }
 
-// Shorthands for one section. A doc comment would replace the help of the commands that flatten it.
+// The `add`, `set` and `remove` shorthands for one site file section. This is not a doc comment, because clap would use
+// it as the help text of every command that flattens this enum.
 #[derive(Debug, clap::Subcommand)]
 pub enum ObjectVerb {
     /// Add one to the site configuration
@@ -171,7 +172,8 @@ pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Resul
         let response = session.client.call(ops::queue_remove_agent(queue, agent).json())?;
         match fetch() {
             Ok(agent) if agent.queues.iter().any(|name| name == queue) => {}
-            // A temporarily assigned agent leaves the token's scope when the assignment ends.
+            // A 403 is expected here, because a temporarily assigned agent leaves the token's scope when the assignment
+            // ends.
             Ok(_) | Err(Failure::Api { status: Some(403), .. }) => {
                 return print_temporary_assignment(session, &response);
             }
@@ -182,7 +184,7 @@ pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Resul
 }
 
 fn print_temporary_assignment(session: &Session, queue: &Value) -> Result<Exit, Failure> {
-    session.summary(&shape::QUEUE, queue, "done\n")
+    session.print_summary(&shape::QUEUE, queue, "done\n")
 }
 
 fn change_membership(session: &Session, op: EditOp, queue: &str, agent: &str) -> Result<Exit, Failure> {
@@ -227,7 +229,7 @@ pub fn objects_request(section: &str, name: Option<&str>) -> Request<SiteObjects
     name.map_or_else(|| ops::site_list(section), |name| ops::site_get(section, name))
 }
 
-/// A value as it is entered on the command line and in forms.
+/// Formats a value as it would be entered on the command line or in a form.
 pub fn setting_text(value: &Value) -> String {
     let nested = |item: &Value| {
         if item.is_object() { item.to_string() } else { setting_text(item) }

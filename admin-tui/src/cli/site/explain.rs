@@ -34,7 +34,7 @@ pub fn run(output: Output, query: &str) -> Result<Exit, Failure> {
         _ => matches.map(Key::to_json).collect(),
     };
     if matches.is_empty() {
-        return Err(unknown_key(query, &keys));
+        return Err(unknown_key_error(query, &keys));
     }
     if is_section || output != Output::Table {
         return print(&render::list(output, &shape::SITE_KEY, &matches));
@@ -43,8 +43,8 @@ pub fn run(output: Output, query: &str) -> Result<Exit, Failure> {
     print(&parts.collect::<Vec<_>>().join("\n"))
 }
 
-/// The keys of the section with this name, or else the keys with this name. Sections take precedence, since `queue` is
-/// both.
+/// Returns all keys of the section named `query`, or else the keys that match it as `key` or `section.key`. Sections
+/// take precedence, because `queue` is both a section and a key.
 fn matching_keys<'k, 'p>(keys: &'k [Key<'p>], query: &str) -> Vec<&'k Key<'p>> {
     let section: Vec<&Key<'p>> = keys.iter().filter(|key| key.section == query).collect();
     if !section.is_empty() {
@@ -77,8 +77,8 @@ impl Key<'_> {
         })
     }
 
-    /// The key as a row of a section's table. Allowed values can be too many for a column, so they are appended to the
-    /// description unless it already lists them all.
+    /// Formats the key as a row of a section's table. A list of allowed values can be too wide for its own column, so
+    /// it is appended to the description, unless the description already mentions every value.
     fn to_row(&self) -> Value {
         let mut item = self.to_json();
         let mut values = self.value.split('`').skip(1).step_by(2);
@@ -117,8 +117,8 @@ fn keys() -> Vec<Key<'static>> {
             };
             let name = line.split('`').nth(1).unwrap_or_default();
             let is_this_key = |(key, _): &&(&str, &str)| *key == name;
-            let above = examples.iter().find(is_this_key);
-            let above = above.map(|(_, line)| (*line).to_owned());
+            let preceding_example = examples.iter().find(is_this_key);
+            let preceding_example = preceding_example.map(|(_, line)| (*line).to_owned());
             let inline = cell("Example").map(|example| example.replace('`', ""));
             keys.push(Key {
                 section,
@@ -126,7 +126,7 @@ fn keys() -> Vec<Key<'static>> {
                 value: cell("Type").unwrap_or_default(),
                 default: cell("Default").unwrap_or_default(),
                 meaning: cell("Description").unwrap_or_default(),
-                example: inline.or(above).unwrap_or_default(),
+                example: inline.or(preceding_example).unwrap_or_default(),
             });
         } else if let Some((key, _)) = line.split_once(" = ") {
             let example = line.trim_start_matches("# or ");
@@ -141,7 +141,7 @@ fn nested_table_intro(line: &str) -> Option<&str> {
     line.strip_prefix("Each entry in `")
 }
 
-fn unknown_key(query: &str, keys: &[Key<'_>]) -> Failure {
+fn unknown_key_error(query: &str, keys: &[Key<'_>]) -> Failure {
     let name = query.rsplit('.').next().unwrap_or(query);
     let stem = name.trim_end_matches("_s").trim_end_matches('s');
     let is_similar = |key: &&Key<'_>| !stem.is_empty() && key.name.contains(stem);
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn unknown_key_suggests_similar_keys() {
-        let failure = unknown_key("queue.rings", &keys());
+        let failure = unknown_key_error("queue.rings", &keys());
         assert_eq!(failure.exit(), Exit::NotFound);
         let next = failure.problem().next.expect("a hint");
         assert!(next.contains("queue.ring_s"), "{next}");

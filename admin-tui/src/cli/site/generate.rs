@@ -135,7 +135,7 @@ pub fn run(output: Output, args: &NewSite, session: Option<&Session>) -> Result<
     if args.has_no_settings() && is_interactive && output == Output::Table {
         // Fail before prompting if the file cannot be written anyway.
         if !args.force && args.file.exists() {
-            return Err(already_exists(&args.file));
+            return Err(already_exists_error(&args.file));
         }
         args.prompt(&cluster_info, &mut std::io::stdin().lock())?;
     }
@@ -153,7 +153,7 @@ pub fn run(output: Output, args: &NewSite, session: Option<&Session>) -> Result<
     if !args.force
         && let Some(file) = files.into_iter().flatten().find(|file| file.exists())
     {
-        return Err(already_exists(file));
+        return Err(already_exists_error(file));
     }
     if let Some((path, text)) = &table {
         write(path, text, args.force, 0o600)?;
@@ -489,7 +489,7 @@ fn parse_addressing(inputs: &[String], cluster_info: &ClusterInfo) -> Result<Add
     Ok(Addressing { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
 }
 
-fn already_exists(file: &Path) -> Failure {
+fn already_exists_error(file: &Path) -> Failure {
     Failure::Write {
         what: format!("{} already exists", file.display()),
         why: "nothing was written".to_owned(),
@@ -507,7 +507,7 @@ fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure>
     }
     let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => already_exists(path),
+        ErrorKind::AlreadyExists => already_exists_error(path),
         _ => Failure::Write {
             what: format!("cannot write {}", path.display()),
             why: error.to_string(),

@@ -68,7 +68,7 @@ fn show(session: &Session, number: u64, base: Option<u64>) -> Result<Exit, Failu
     if session.output != Output::Table {
         return session.print_item(&shape::SITE_VERSION, &serde_json::json!(version));
     }
-    let mut heading = vec![format!("version {number}"), text::local(&version.applied_at, &session.zone())];
+    let mut heading = vec![format!("version {number}"), text::format_local_time(&version.applied_at, &session.zone())];
     heading.extend(version.author.into_iter().chain(version.operation));
     let mut lines = vec![heading.join(", ")];
     match version.diff {

@@ -107,8 +107,8 @@ pub fn run(
     }
 }
 
-/// Makes a change with `post(dry_run, base)`. In a terminal, removals are confirmed first, and the change is then
-/// tied to the version that was previewed.
+/// Applies a change by calling `post(dry_run, base)`. In a terminal, it first does a dry run and asks for confirmation
+/// of any removals. The real change then succeeds only if the previewed version is still active.
 pub(super) fn apply_change(
     session: &Session,
     mut options: ChangeOptions,
@@ -147,8 +147,9 @@ fn is_removal(line: &str) -> bool {
             .any(|(old, new)| matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count())
 }
 
-/// Resends a site while TTS prompts are pending, because one request has time to synthesise only some. Each progress
-/// message goes to `on_progress`. A repeated message means no progress, and is returned as the error.
+/// Resends a site while TTS prompts are pending, because a single request may not have time to synthesise them all.
+/// Each progress message goes to `on_progress`. A repeated message means that no progress was made, and is returned as
+/// the error.
 fn retry_while_tts_pending(
     mut send: impl FnMut() -> Result<Value, Failure>,
     mut on_progress: impl FnMut(&str),
@@ -264,7 +265,8 @@ fn read(path: &Path, dry_run: bool, missing: OnMissing) -> Result<SiteUpload, Fa
         };
         let remaining = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
         let path = dir.join(&name);
-        // For a missing secret, the cluster uses the stored one or reports the file.
+        // A secret file may be missing locally: the cluster then uses its stored copy, or reports the missing file
+        // itself.
         let is_optional = is_secret || strowger_api::is_sentence(&name) || missing == OnMissing::Skip;
         let bytes = match read_limited(&path, remaining) {
             Ok(bytes) => bytes,
@@ -486,9 +488,8 @@ mod tests {
 
     #[test]
     fn site_is_resent_while_tts_progresses() {
-        let pending = |pending: &str| {
-            let problem =
-                Problem { code: TTS_PENDING.to_owned(), what: pending.to_owned(), location: None, next: None };
+        let pending = |text: &str| {
+            let problem = Problem { code: TTS_PENDING.to_owned(), what: text.to_owned(), location: None, next: None };
             Err(Failure::Api { exit: Exit::Refused, status: Some(422), problem })
         };
         // The count may rise again if the prompts do not fit in a node's memory.

@@ -37,7 +37,8 @@ pub fn run(session: &Session, args: ReplayArgs) -> Result<Exit, Failure> {
     if session.output == Output::Csv {
         return session.print(&list);
     }
-    let (at, waiting, agents) = (text::local(&replay.at, &session.zone()), replay.waiting.len(), replay.agents.len());
+    let (at, waiting, agents) =
+        (text::format_local_time(&replay.at, &session.zone()), replay.waiting.len(), replay.agents.len());
     session.print(&format!("{}: {waiting} waiting, {agents} signed in\n\n{list}", text::sanitise(&at)))
 }
 

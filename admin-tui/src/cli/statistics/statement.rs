@@ -57,7 +57,7 @@ pub struct ExportArgs {
 
 pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
     match verb {
-        StatementVerb::Show(args) if args.calls.is_some() || args.outcome.is_some() => calls(session, args),
+        StatementVerb::Show(args) if args.calls.is_some() || args.outcome.is_some() => list_calls(session, args),
         StatementVerb::Show(args) => show(session, args),
         StatementVerb::Export(args) => export(session, args),
     }
@@ -75,11 +75,11 @@ fn show(session: &Session, args: &ShowArgs) -> Result<Exit, Failure> {
         return session.print(&render::list(Output::Csv, &shape::STATEMENT, &lines));
     }
     let zone = session.zone();
-    session.print(&format_statement(&statement, |time| text::local(time, &zone)))
+    session.print(&format_statement(&statement, |time| text::format_local_time(time, &zone)))
 }
 
 /// Lists the calls counted in a metric, or those with an outcome.
-fn calls(session: &Session, args: &ShowArgs) -> Result<Exit, Failure> {
+fn list_calls(session: &Session, args: &ShowArgs) -> Result<Exit, Failure> {
     let metric = args.calls.clone();
     let selection = CdrFilterArgs {
         client: Some(args.client.clone()),

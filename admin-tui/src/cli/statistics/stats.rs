@@ -47,7 +47,7 @@ pub struct StatsArgs {
     #[arg(long, conflicts_with_all = ["today", "last", "from", "to"])]
     pub yesterday: bool,
     /// Trailing period, such as 30m or 7d; its start is rounded down to a 15-minute boundary
-    #[arg(long, value_name = "TIME", value_parser = text::duration_s,
+    #[arg(long, value_name = "TIME", value_parser = text::parse_duration_s,
         conflicts_with_all = ["from", "to"])]
     pub last: Option<u64>,
     /// Start time: 2026-11-22 or RFC 3339
@@ -151,7 +151,7 @@ impl StatsArgs {
 /// Prints statistics, lists the calls behind one of them, or exports them.
 pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
     if let Some(channel) = &args.channel {
-        return channels(session, args, channel.as_deref());
+        return print_channel_stats(session, args, channel.as_deref());
     }
     let subject = args.subject();
     let name = subject.name.map(ToString::to_string);
@@ -166,7 +166,7 @@ pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
     let mut items = session.client.call(request.params(&query).json_items())?;
     let metric = args.outcome.as_ref().map(|_| "outcomes");
     if let Some(metric) = args.calls.as_deref().or(metric) {
-        return calls(session, subject, (metric, args.outcome.as_ref()), &items);
+        return list_calls(session, subject, (metric, args.outcome.as_ref()), &items);
     }
     let shape = match (subject.has_callers(), is_historical) {
         _ if args.outcomes => &shape::OUTCOME_CALLS,
@@ -180,11 +180,11 @@ pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
     session.localise(shape, &mut items);
     // JSON output already includes the outcomes.
     if args.outcomes && session.output != Output::Json {
-        items = by_outcome(&items, session.output == Output::Table);
+        items = outcome_rows(&items, session.output == Output::Table);
         return session.print_rows(shape, &items);
     }
     if args.pauses && session.output != Output::Json {
-        items = items.iter().flat_map(pauses).collect();
+        items = items.iter().flat_map(pause_rows).collect();
     }
     if session.output != Output::Table || args.pauses || args.ivr.is_some() {
         return session.print_rows(shape, &items);
@@ -197,8 +197,8 @@ pub fn run(session: &Session, args: &StatsArgs) -> Result<Exit, Failure> {
     }
 }
 
-/// Statistics of digital channels.
-fn channels(session: &Session, args: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
+/// Prints or exports statistics for digital channels.
+fn print_channel_stats(session: &Session, args: &StatsArgs, channel: Option<&str>) -> Result<Exit, Failure> {
     let subject = args.subject();
     let (kind, shape) =
         if subject.has_callers() { ("channel", &shape::CHANNEL) } else { ("agent_channel", &shape::AGENT_CHANNEL) };
@@ -226,14 +226,14 @@ fn channels(session: &Session, args: &StatsArgs, channel: Option<&str>) -> Resul
     });
     session.localise(shape, &mut items);
     if args.outcomes && session.output != Output::Json {
-        let rows = by_outcome(&items, session.output == Output::Table);
+        let rows = outcome_rows(&items, session.output == Output::Table);
         return session.print_rows(&shape::OUTCOME_CALLS, &rows);
     }
     session.print_rows(shape, &items)
 }
 
 /// One line for each pause reason.
-fn pauses(stats: &Value) -> impl Iterator<Item = Value> {
+fn pause_rows(stats: &Value) -> impl Iterator<Item = Value> {
     stats["pauses"].as_array().into_iter().flatten().map(|pause| {
         let mut row = stats.clone();
         for field in ["reason", "paused_ms"] {
@@ -244,10 +244,10 @@ fn pauses(stats: &Value) -> impl Iterator<Item = Value> {
 }
 
 /// One row per outcome, each group followed by its children.
-fn by_outcome(items: &[Value], is_table: bool) -> Vec<Value> {
+fn outcome_rows(items: &[Value], is_table: bool) -> Vec<Value> {
     let mut rows = Vec::new();
     for stats in items {
-        for (outcome, is_child) in outcomes(stats) {
+        for (outcome, is_child) in flatten_outcomes(stats) {
             let indent = if is_child && is_table { "  " } else { "" };
             rows.push(json!({
                 "tenant": stats["tenant"], "of": stats["of"], "name": stats["name"],
@@ -260,7 +260,7 @@ fn by_outcome(items: &[Value], is_table: bool) -> Vec<Value> {
 }
 
 /// Flattens a row's outcomes, each with a flag that marks it as a child of the preceding group.
-fn outcomes(stats: &Value) -> Vec<(OutcomeCount, bool)> {
+fn flatten_outcomes(stats: &Value) -> Vec<(OutcomeCount, bool)> {
     let groups = serde_json::from_value::<Vec<OutcomeCount>>(stats["outcomes"].clone());
     // An older node sends no outcomes.
     let groups = groups.unwrap_or_default().into_iter();
@@ -307,7 +307,7 @@ fn format_details(stats: &Value, has_callers: bool) -> String {
         let value = render::cell(definition.field, &stats[definition.field]);
         json!({ "figure": definition.label(), "value": value, "words": description })
     });
-    let outcomes = outcomes(stats).into_iter().map(|(outcome, is_child)| {
+    let outcomes = flatten_outcomes(stats).into_iter().map(|(outcome, is_child)| {
         let indent = if is_child { "  " } else { "" };
         json!({
             "figure": format!("{indent}outcome {}", outcome.outcome),
@@ -315,7 +315,7 @@ fn format_details(stats: &Value, has_callers: bool) -> String {
             "words": "calls with this outcome; list them with --outcome NAME",
         })
     });
-    let pauses = pauses(stats).map(|pause| {
+    let pauses = pause_rows(stats).map(|pause| {
         json!({
             "figure": format!("not ready: {}", render::cell("reason", &pause["reason"])),
             "value": render::cell("paused_ms", &pause["paused_ms"]),
@@ -356,7 +356,7 @@ fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
 }
 
 /// Lists the calls counted in a metric, optionally filtered by outcome.
-fn calls(
+fn list_calls(
     session: &Session,
     subject: Subject<'_>,
     (metric, outcome): (&str, Option<&String>),
@@ -455,7 +455,7 @@ mod tests {
         let late = json!({"outcome": "complaint/late", "calls": 2});
         let complaint = json!({"outcome": "complaint", "calls": 3, "below": [late]});
         let value = json!({"name": "main", "outcomes": [complaint, {"outcome": "order", "calls": 1}]});
-        let lines = by_outcome(std::slice::from_ref(&value), true);
+        let lines = outcome_rows(std::slice::from_ref(&value), true);
         let actual = render::list(Output::Table, &shape::OUTCOME_CALLS, &lines);
         let actual: Vec<&str> = actual.lines().collect();
         let expected = [

@@ -37,7 +37,7 @@ pub enum CanaryVerb {
     Edit(edit::ObjectVerb),
 }
 
-/// The options of `calls`.
+/// The options of `list_calls`.
 #[derive(Debug, clap::Args)]
 pub struct CallsArgs {
     /// Target or canary name
@@ -58,15 +58,15 @@ pub struct CallsArgs {
 
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
-        TargetVerb::History { name, period } => history(session, &name, &period),
-        TargetVerb::Calls(args) => calls(session, args, |selection| &mut selection.target),
+        TargetVerb::History { name, period } => print_history(session, &name, &period),
+        TargetVerb::Calls(args) => list_calls(session, args, |selection| &mut selection.target),
         TargetVerb::Edit(verb) => edit::run_for_section(session, "target", verb),
     }
 }
 
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
     match verb {
-        CanaryVerb::Calls(args) => calls(session, args, |selection| &mut selection.canary),
+        CanaryVerb::Calls(args) => list_calls(session, args, |selection| &mut selection.canary),
         CanaryVerb::Edit(verb) => edit::run_for_section(session, "canary", verb),
     }
 }
@@ -81,7 +81,7 @@ pub fn print_canary(session: &Session, mut canary: Value) -> Result<Exit, Failur
     session.print(&format!("\n{}", render::list(Output::Table, &shape::CANARY_RESULT, &results)))
 }
 
-fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure> {
+fn print_history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure> {
     let mut days = session.client.call(ops::target_history(name).param("period", period).json_items())?;
     for day in days.iter_mut().filter(|_| session.output != Output::Json) {
         let drivers = day["drivers"].as_object().into_iter().flatten();
@@ -95,7 +95,7 @@ fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure>
     session.print_rows(&shape::TARGET_DAY, &days)
 }
 
-fn calls(
+fn list_calls(
     session: &Session,
     args: CallsArgs,
     field: fn(&mut CdrFilterArgs) -> &mut Option<String>,

@@ -6,12 +6,12 @@ use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::App;
 use crate::console::i18n::english;
 use crate::console::target::Target;
-use crate::console::views::unacknowledged;
+use crate::console::views::find_unacknowledged;
 
 impl App {
-    /// Asks first, because an acknowledgement cannot be undone.
+    /// Plans the acknowledgement with a confirmation, because it cannot be undone.
     pub(super) fn plan_acknowledge(&self, target: &Target) -> Plan {
-        let Some(alarm) = unacknowledged(&self.model, target) else {
+        let Some(alarm) = find_unacknowledged(&self.model, target) else {
             return self.refuse(english("no alarm to acknowledge here"));
         };
         let code = ops::percent_encode(&alarm.code);

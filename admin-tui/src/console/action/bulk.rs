@@ -92,7 +92,7 @@ impl BulkRun {
         })
     }
 
-    /// Bases the preview on a site version.
+    /// Pins the site version that the edits are based on. Has no effect after the preview, or if one is already set.
     pub(super) fn pin(&mut self, version: Option<u64>) {
         if self.phase == Phase::Preview {
             self.base = self.base.or(version);
@@ -104,7 +104,8 @@ impl BulkRun {
     }
 }
 
-/// The binding of a verb that can act on many rows of this kind. Other verbs act on the selected row.
+/// Returns the verb's key binding if it supports bulk use on rows of this kind. Other verbs act only on the selected
+/// row.
 fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
     use Verb::*;
     let is_bulk = match verb {
@@ -149,7 +150,7 @@ impl App {
         }
     }
 
-    /// The marked rows in natural order; none while a row is open.
+    /// The marked rows in natural sort order; empty while a detail page is open.
     pub(in crate::console) fn marked(&self) -> Vec<&Target> {
         let mut rows: Vec<&Target> = self.marks.rows.iter().filter(|_| self.shows_list()).collect();
         rows.sort_by_cached_key(|target| text::natural_key(&target.id));
@@ -165,14 +166,15 @@ impl App {
     pub(super) fn plan_marked(&self, verb: Verb, answer: Option<&str>) -> Plan {
         let (translations, marked) = (self.translations(), self.marked());
         let Some(binding) = marked.iter().find_map(|target| bulk_binding(verb, target.kind)) else {
-            return self.no_plan();
+            return self.refuse_unavailable();
         };
         let title = translations.translate(binding.label);
         let mut steps = Vec::new();
         for &target in &marked {
-            let plan = bulk_binding(verb, target.kind).map_or_else(|| self.no_plan(), |_| self.plan(verb, target));
+            let plan =
+                bulk_binding(verb, target.kind).map_or_else(|| self.refuse_unavailable(), |_| self.plan(verb, target));
             let plan = match (plan, answer) {
-                _ if self.is_redundant(verb, target) => self.no_change(),
+                _ if self.is_redundant(verb, target) => self.refuse_no_change(),
                 (Plan::Prompt(prompt), Some(answer)) => self.plan_answer(prompt.purpose, answer.to_owned()),
                 (Plan::Prompt(mut prompt), None) => {
                     prompt.text = translations.format(
@@ -193,12 +195,12 @@ impl App {
         Plan::Bulk(BulkRun::new(title, steps))
     }
 
-    /// The step that carries out a plan for these rows.
+    /// Converts a plan for these rows into a step of a bulk action.
     pub(super) fn bulk_step(&self, targets: &[&Target], plan: Plan) -> Step {
         let (action, state) = match plan {
             Plan::Run(action) | Plan::Confirm(action) => (Some(action), StepState::Pending),
             Plan::Refuse(reason) => (None, StepState::Skipped(reason)),
-            _ => return self.bulk_step(targets, self.no_plan()),
+            _ => return self.bulk_step(targets, self.refuse_unavailable()),
         };
         let rows = targets.iter().map(|&target| (target.clone(), target_name(&self.model, target)));
         Step { rows: rows.collect(), action, state }
@@ -212,7 +214,7 @@ impl App {
         Vec::from_iter(needs_base.then_some(Effect::Form(Job::BaseVersion)))
     }
 
-    pub(in crate::console) fn bulk_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
+    pub(in crate::console) fn handle_bulk_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Bulk(run) = &mut self.mode else {
             return Vec::new();
         };
@@ -276,7 +278,7 @@ impl App {
             }
             Err(failure) => StepState::Failed(failure.summary()),
         };
-        // Every remaining row would wait for the same timeout.
+        // Stop if the cluster is unreachable; otherwise every remaining row would wait for the same timeout.
         if outcome.as_ref().is_err_and(|failure| failure.exit() == Exit::Unreachable) {
             run.phase = Phase::Stopping;
         }
@@ -338,7 +340,7 @@ impl App {
         self.last_action = None;
     }
 
-    pub(super) fn no_change(&self) -> Plan {
+    pub(super) fn refuse_no_change(&self) -> Plan {
         self.refuse(english("no change needed"))
     }
 

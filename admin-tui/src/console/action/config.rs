@@ -90,7 +90,7 @@ impl App {
         choice_prompt(text.to_owned(), choice, items)
     }
 
-    /// The most used sections first.
+    /// The site sections that the user may edit, most commonly used first.
     fn editable_sections(&self) -> Vec<SiteSection> {
         let assumed = || {
             let names = layout::ALL.iter().map(|layout| layout.section);
@@ -148,7 +148,7 @@ impl App {
                 let dashboard_queue =
                     dashboard.queue.clone().filter(|_| dashboard.callers.iter().any(|caller| caller.call == id));
                 let queue = dashboard_queue.or_else(|| self.model.call(&id)?.queue.clone());
-                queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::AssignTemporarily(queue)))
+                queue.map_or_else(|| self.refuse_unavailable(), |queue| Plan::Form(Job::AssignTemporarily(queue)))
             }
             (Verb::Invite, _) => {
                 let format = self.formatter("who", target);
@@ -156,7 +156,9 @@ impl App {
                 choice_prompt(text, Choice::Invite(id), vec![prompt_choice("yes", translations.translate("yes"))])
             }
             (_, TargetKind::Phone) => self.plan_form("extension", Some(target_name(&self.model, target))),
-            (_, kind) => section_of(kind).map_or_else(|| self.no_plan(), |section| self.plan_form(section, Some(id))),
+            (_, kind) => {
+                section_of(kind).map_or_else(|| self.refuse_unavailable(), |section| self.plan_form(section, Some(id)))
+            }
         }
     }
 
@@ -178,7 +180,8 @@ impl App {
         sections.iter().any(|site_section| site_section.name == section && (site_section.can_add || !is_new))
     }
 
-    /// Offers other queues' agents, longest idle first, then Ready members, who may only lack a skill.
+    /// Prompts for an agent to assign temporarily to a queue. Agents of other queues come first, longest idle first.
+    /// The queue's own Ready members follow, because they may merely lack a required skill.
     fn plan_temporary_assignment(&self, queue: String, mut agents: Vec<Agent>) -> Plan {
         agents.retain(|agent| agent.state == "ready" || agent.state != "signed_out" && !agent.queues.contains(&queue));
         agents.sort_by_key(|agent| (agent.queues.contains(&queue), agent.state != "ready", agent.since_at.clone()));
@@ -220,9 +223,9 @@ impl App {
     }
 
     /// Handles a key in a form, or in the credentials shown after it.
-    pub(in crate::console) fn form_key(&mut self, code: KeyCode) -> Vec<Effect> {
+    pub(in crate::console) fn handle_form_key(&mut self, code: KeyCode) -> Vec<Effect> {
         match (&mut self.mode, code) {
-            // The outcome may hold credentials that are shown only once.
+            // Ignore keys while saving: the response may contain credentials that are shown only once.
             (Mode::Form(form), _) if form.is_saving => {}
             (_, KeyCode::Esc) => self.mode = Mode::Browse,
             (Mode::Form(form), KeyCode::Enter) => {
@@ -265,7 +268,11 @@ impl App {
         Plan::Confirm(UserAction::new(&description, request, Some(rollback(site.version + 1))))
     }
 
-    pub(in crate::console) fn form_outcome(&mut self, outcome: Result<Outcome, Failure>, now: Instant) -> Vec<Effect> {
+    pub(in crate::console) fn on_form_outcome(
+        &mut self,
+        outcome: Result<Outcome, Failure>,
+        now: Instant,
+    ) -> Vec<Effect> {
         let translations = self.languages.current();
         match (outcome, &mut self.mode) {
             (Ok(Outcome::Sections(sections)), _) => self.site_sections = sections.or(self.site_sections.take()),
@@ -307,12 +314,12 @@ impl App {
             (Ok(Outcome::Invited(link)), _) => {
                 return self.show_credentials(&Value::Null, Some(Ok(link)));
             }
-            (outcome, Mode::Page(_)) => self.page_outcome(outcome),
+            (outcome, Mode::Page(_)) => self.on_page_outcome(outcome),
             (Err(failure), Mode::Form(form)) => form.fail(&failure, translations),
             (Err(failure), _) => {
                 return self.execute_plan(Plan::Refuse(failure.summary()));
             }
-            // The user has moved on.
+            // The user has since left the screen that requested this.
             (Ok(_), _) => {}
         }
         Vec::new()
@@ -321,7 +328,7 @@ impl App {
     /// Shows a committed site change on the status line, with its undo.
     fn record_change(&mut self, description: &str, change: &Value, now: Instant) {
         let version = change["version"].as_u64().filter(|_| change["dry_run"] == false);
-        // It is never sent again, and its body may hold secrets.
+        // Store the request without its body, which may contain secrets; it is never sent again.
         let request = WriteRequest::send(ops::site_edit(), Value::Null);
         let action = UserAction::new(description.trim_end(), request, version.map(rollback));
         self.show_result(action, Ok(()), now);
@@ -377,7 +384,7 @@ fn choice_prompt(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan
     Plan::Prompt(InputPrompt::choice(text, PromptPurpose::Config(choice), items))
 }
 
-/// Reverts `version`, unless a later change would be lost with it.
+/// Builds a request that rolls back `version`. It fails if there is a later version, which would otherwise be lost too.
 fn rollback(version: u64) -> WriteRequest {
     WriteRequest::send(ops::site_rollback(), json!({ "base": version }))
 }

@@ -55,7 +55,7 @@ impl App {
                     items,
                 ));
             }
-            _ => return self.no_plan(),
+            _ => return self.refuse_unavailable(),
         };
         Plan::Confirm(conversation_action(&format(text), id, &command))
     }

@@ -60,7 +60,7 @@ impl App {
                 let description = format("reopen {case}");
                 Plan::Run(edit_case(&description, &id, request, Some(undo)))
             }
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
@@ -217,7 +217,7 @@ impl App {
                 }
                 edit_case(&format("close {case}", ""), id, request, undo)
             }
-            CustomerAction::AddToCampaign(_) | CustomerAction::TaskTime(_) => return self.no_plan(),
+            CustomerAction::AddToCampaign(_) | CustomerAction::TaskTime(_) => return self.refuse_unavailable(),
         };
         Plan::Run(action)
     }
@@ -246,7 +246,8 @@ impl App {
         let mut kinds = self.model.case_kinds.iter();
         let kind = kinds.find(|kind| case.is_some_and(|case| case.kind == kind.name));
         if kind.is_some_and(|kind| kind.campaign.as_deref() == Some(campaign)) {
-            // Going through the case links each call to it, and stops the calls once it is closed.
+            // Schedule it as the case's callback, which links each call to the case and stops the calls once the case
+            // is closed.
             let request = json!({"call_back": "now"});
             // The undo restores any callback time promised earlier.
             let before = case.and_then(|case| case.call_back_at.as_deref());
@@ -283,14 +284,14 @@ impl App {
                 Plan::Run(UserAction::new(&description, resume, Some(pause)))
             }
             Verb::DryRun => Plan::Show(Target::new(TargetKind::DryRun, &target.id)),
-            _ => self.no_plan(),
+            _ => self.refuse_unavailable(),
         }
     }
 
     /// Pauses or resumes a lead list.
     pub(super) fn plan_for_lead_list(&self, verb: Verb, target: &Target) -> Plan {
         let Some(list) = self.model.lead_list(&target.id) else {
-            return self.no_plan();
+            return self.refuse_unavailable();
         };
         let set =
             |paused: bool| WriteRequest::send(ops::list_set(&list.campaign, &list.name), json!({"paused": paused}));
@@ -298,7 +299,7 @@ impl App {
         let description = match verb {
             Verb::PauseDialling => format("pause list {list}"),
             Verb::Resume => format("resume list {list}"),
-            _ => return self.no_plan(),
+            _ => return self.refuse_unavailable(),
         };
         Plan::Run(UserAction::new(&description, set(verb == Verb::PauseDialling), Some(set(list.state == "paused"))))
     }

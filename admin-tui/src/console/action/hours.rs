@@ -10,14 +10,14 @@ use crate::console::i18n::english;
 use crate::console::keys::Verb;
 use crate::console::target::Target;
 
-/// A day less than the longest override, to allow for clock skew.
+/// Duration of an override that lasts until toggled off: one day less than the maximum, to allow for clock skew.
 const UNTIL_TOGGLED_S: u64 = 365 * 86_400;
 
 impl App {
-    /// Toggles night mode. Hours without a scheduled change ask for a duration.
+    /// Toggles night mode. If the business hours have no upcoming scheduled change, prompts for a duration.
     pub(super) fn plan_night_mode(&self, target: &Target, now: Instant) -> Plan {
         let Some(hours) = self.model.hours.iter().find(|hours| hours.name == target.id) else {
-            return self.no_plan();
+            return self.refuse_unavailable();
         };
         let open = hours.state != "open";
         if open && hours.overridden_until_at.is_some() {

@@ -85,7 +85,8 @@ impl App {
         })
     }
 
-    /// Views, keys, generic lists, settings and generic actions, in that order.
+    /// Builds the command palette. It lists views, key bindings, generic lists, settings and generic actions, in that
+    /// order.
     pub(super) fn palette(&self, now: Instant) -> InputPrompt {
         let (translations, target) = (self.translations(), self.intended_target(now));
         let mut items = Vec::new();
@@ -102,7 +103,7 @@ impl App {
         );
         let generic = self.available_entries().filter(|entry| View::ALL.iter().all(|view| view.title() != entry.title));
         let (mut lists, actions): (Vec<&Entry>, Vec<&Entry>) = generic.partition(|entry| entry.table.is_some());
-        // `:job` means Jobs, not Job queues.
+        // Shorter titles first, so that `:job` selects Jobs rather than Job queues.
         lists.sort_by_key(|list| list.title.len());
         let unbound = |entry| self.action_item(Invocation::new(entry));
         items.extend(lists.into_iter().map(unbound));
@@ -114,7 +115,8 @@ impl App {
         menu(translations.translate("view or command"), items)
     }
 
-    /// The selected row's keys and generic actions, then those of the list.
+    /// Builds the action menu: the selected row's key bindings and generic actions, then the actions of the list as a
+    /// whole.
     pub(super) fn plan_action_menu(&self, now: Instant) -> Plan {
         let mut items = self.intended_target(now).map(|target| self.row_items(&target)).unwrap_or_default();
         if let Some(list) = self.current_list().filter(|_| self.page_stack.is_empty()) {
@@ -122,7 +124,7 @@ impl App {
             items.extend(actions.map(|action| self.action_item(self.list_action(action))));
         }
         if items.is_empty() {
-            return self.no_plan();
+            return self.refuse_unavailable();
         }
         Plan::Prompt(menu(self.translations().translate("Actions"), items))
     }
@@ -142,7 +144,8 @@ impl App {
         };
         let mut actions: Vec<Invocation> =
             self.available_entries().filter_map(|action| self.row_action(action, target, &found)).collect();
-        // A key replaces its operation, unless the generic form or variant can do more.
+        // Hide a generic action that duplicates a key binding, unless it is a variant of the operation or its form
+        // offers more inputs.
         actions.retain(|invocation| {
             let is_variant = invocation.entry.tag.is_some() && invocation.entry.operation.command.is_none();
             is_variant || invocation.unbound_inputs().count() > 2 || !covered.contains(&invocation.entry.operation.id())

@@ -1,4 +1,4 @@
-//! Keys and job outcomes of the configuration history and of imports.
+//! Handles key presses and background job results on the configuration history and import pages.
 
 use std::time::Instant;
 
@@ -18,7 +18,7 @@ use crate::console::target::{Target, TargetKind};
 use crate::error::Failure;
 
 impl App {
-    /// Imports leads where campaigns are shown, and customers elsewhere.
+    /// Starts a lead import if a campaign or lead view is shown, and a customer import otherwise.
     pub(super) fn plan_import(&self, selected: Option<Target>) -> Plan {
         let mut targets = selected.iter().chain(self.page_stack.iter().map(|page| &page.target));
         let campaign = targets.find(|target| target.kind == TargetKind::Campaign);
@@ -53,7 +53,7 @@ impl App {
         mut form: Form,
         previewed: Option<FileDigest>,
     ) -> Vec<Effect> {
-        // A pipe or terminal could not be read twice.
+        // The file is read twice, so it must be a regular file rather than a pipe or terminal.
         if !import::path(&form).is_file() {
             (form.focus, form.error) = (0, Some(self.translations().translate("no such file").to_owned()));
             self.mode = Mode::Form(Box::new(form));
@@ -65,7 +65,7 @@ impl App {
         vec![Effect::Form(job)]
     }
 
-    pub(in crate::console) fn page_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
+    pub(in crate::console) fn handle_page_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Page(page) = &mut self.mode else {
             return Vec::new();
         };
@@ -119,7 +119,7 @@ impl App {
         Vec::new()
     }
 
-    pub(super) fn page_outcome(&mut self, outcome: Result<Outcome, Failure>) {
+    pub(super) fn on_page_outcome(&mut self, outcome: Result<Outcome, Failure>) {
         let Mode::Page(page) = &mut self.mode else {
             return;
         };
@@ -149,7 +149,7 @@ impl App {
                     self.mode = Mode::Form(Box::new(Form { error: reason, ..import.form.clone() }));
                 }
             }
-            // The outcome of an earlier job.
+            // Ignore stale results from an earlier job.
             _ => {}
         }
     }

@@ -46,7 +46,7 @@ impl App {
 
     /// Handles a key while a link is shown. It stays on the screen until the user leaves it, since a browser may
     /// fail to open.
-    pub(in crate::console) fn link_key(&mut self, code: KeyCode) -> Vec<Effect> {
+    pub(in crate::console) fn handle_link_key(&mut self, code: KeyCode) -> Vec<Effect> {
         if let Mode::Link(link) = &self.mode
             && code == KeyCode::Enter
             && self.has_browser

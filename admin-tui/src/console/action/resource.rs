@@ -1,4 +1,5 @@
-//! Opens generic lists, and takes generic actions through form, confirmation and response.
+//! Opens generic lists and runs generic actions, both derived from the API's declarations. An action goes through an
+//! input form, a confirmation if it is destructive, and the display of its response.
 
 use std::time::Instant;
 
@@ -47,7 +48,7 @@ impl App {
 
     /// Loads further pages as the cursor nears the end, and all of them for sorting.
     pub(in crate::console) fn follow_cursor(&mut self, now: Instant) {
-        // Each step of a bulk action would reload every page.
+        // Skip this during a bulk action, where each step would reload every page.
         if self.listing().is_none() || matches!(self.mode, Mode::Bulk(_)) {
             return;
         }
@@ -59,7 +60,7 @@ impl App {
         }
     }
 
-    /// An action on a row of `list`, or on the marked rows; `None` if it does not apply.
+    /// Binds an action to a row of `list`, or to the marked rows; `None` if it does not apply.
     pub(super) fn row_action(
         &self,
         action: &'static Entry,
@@ -68,7 +69,8 @@ impl App {
     ) -> Option<Invocation> {
         let mut invocation = Invocation { bound: list.bind(action, row)?, ..Invocation::new(action) };
         invocation.subject = Some(target_name(&self.model, target));
-        // A bulk action shows no responses, so it would lose credentials. Nodes are changed one at a time.
+        // Actions that return credentials never run in bulk, because bulk actions do not show responses. Nor do node
+        // actions: nodes are changed one at a time.
         if self.shows_list()
             && !self.marks.rows.is_empty()
             && action.is_mutating()
@@ -85,7 +87,7 @@ impl App {
         Some(invocation)
     }
 
-    /// An action on the current list, whose path and query carry over.
+    /// Binds an action to the current list, reusing the list's path and query arguments.
     pub(super) fn list_action(&self, action: &'static Entry) -> Invocation {
         let arguments = self.listing().map(|listing| listing.arguments.clone()).unwrap_or_default();
         let mut bound = arguments.clone();
@@ -101,13 +103,13 @@ impl App {
             let action = found.0.item_action(if verb == Verb::Edit { "PATCH" } else { "DELETE" })?;
             self.row_action(action, target, &found)
         });
-        invocation.map_or_else(|| self.no_plan(), |invocation| Plan::Invoke(Box::new(invocation)))
+        invocation.map_or_else(|| self.refuse_unavailable(), |invocation| Plan::Invoke(Box::new(invocation)))
     }
 
     /// Adds a row to the generic list.
     pub(super) fn plan_new_resource(&self) -> Plan {
         let creator = self.current_list().and_then(Entry::create_action);
-        creator.map_or_else(|| self.no_plan(), |action| Plan::Invoke(Box::new(self.list_action(action))))
+        creator.map_or_else(|| self.refuse_unavailable(), |action| Plan::Invoke(Box::new(self.list_action(action))))
     }
 
     /// Opens the form of the current list's server-side query.
@@ -117,7 +119,7 @@ impl App {
         }
     }
 
-    /// Reopens the query of a list that the node rejects, such as tasks without a filter.
+    /// Opens the query form when the node rejects a list request, such as listing tasks without a filter.
     pub(in crate::console) fn on_query_rejected(&mut self, reason: &str) {
         let is_new = self.rejection().is_none() && self.listing().is_some_and(|listing| !listing.is_loaded());
         if is_new && self.mode == Mode::Browse && self.permits(ConsoleKeyAction::Query, None) {
@@ -145,7 +147,8 @@ impl App {
         self.open_page(Target::new(TargetKind::Document, title));
     }
 
-    /// Starts an action. A read prompts only if an input is required.
+    /// Starts an action, opening its input form if needed. Listing or reading a row opens the form only if an input is
+    /// required.
     pub(in crate::console) fn invoke(&mut self, invocation: Invocation) -> Vec<Effect> {
         let entry = invocation.entry;
         let always_prompts = entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());
@@ -200,7 +203,7 @@ impl App {
                 let bound = rows::resolve(&self.model, target).and_then(|(list, row)| list.bind(entry, &row));
                 self.bulk_step(
                     &[target],
-                    bound.map_or_else(|| self.no_plan(), |bound| Plan::Confirm(action(&bound, None))),
+                    bound.map_or_else(|| self.refuse_unavailable(), |bound| Plan::Confirm(action(&bound, None))),
                 )
             });
             self.mode = Mode::Bulk(BulkRun::new(&description, steps.collect()));
@@ -290,7 +293,8 @@ impl App {
         effects
     }
 
-    /// Shows what a write has returned: credentials, counts, or anything but the changed object itself.
+    /// Shows the response to a write if it contains credentials, counts or anything other than the changed object
+    /// itself.
     fn show_write_response(&mut self, entry: &Entry, action: &mut UserAction, response: &Value) -> Vec<Effect> {
         let Some(fields) = response.as_object().filter(|fields| !fields.is_empty()) else {
             return Vec::new();

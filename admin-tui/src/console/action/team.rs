@@ -30,7 +30,7 @@ enum Move {
     Leave,
 }
 
-/// Each move with the prefix of its answers, and its label.
+/// Each kind of move, with the prefix that identifies it in a prompt answer, and its label.
 const MOVES: [(Move, char, &str); 4] = [
     (Move::Team, '@', english("move to team {name}")),
     (Move::Queue, '=', english("move to queue {name}")),
@@ -103,7 +103,8 @@ impl App {
         self.plan_move(agents, &format!("@{name}"))
     }
 
-    /// Plans the chosen move. Agents share requests, since each creates a configuration version.
+    /// Plans the chosen move. Agents are batched into as few requests as possible, because each request creates a
+    /// configuration version.
     pub(super) fn plan_move(&self, agents: Vec<Target>, answer: &str) -> Plan {
         let translations = self.translations();
         let chosen =
@@ -115,7 +116,7 @@ impl App {
         let description =
             translations.format(if name.is_empty() { "remove from team" } else { label }, &[("name", name)]);
         let planned = agents.iter().map(|target| {
-            (target, self.model.agent(&target.id).map(|agent| edits(agent, kind, name)).unwrap_or_default())
+            (target, self.model.agent(&target.id).map(|agent| move_edits(agent, kind, name)).unwrap_or_default())
         });
         let (unchanged, changed): (Vec<_>, Vec<_>) = planned.partition(|(_, edits)| edits.is_empty());
         let request = |edits: Vec<&SiteEdit>| WriteRequest::send(ops::site_edit(), json!({ "edits": edits }));
@@ -129,13 +130,13 @@ impl App {
             let targets: Vec<&Target> = chunk.iter().map(|(target, _)| *target).collect();
             self.bulk_step(&targets, Plan::Confirm(action))
         });
-        let skipped = unchanged.iter().map(|(target, _)| self.bulk_step(&[*target], self.no_change()));
+        let skipped = unchanged.iter().map(|(target, _)| self.bulk_step(&[*target], self.refuse_no_change()));
         Plan::Bulk(BulkRun::new(&description, steps.chain(skipped).collect()))
     }
 }
 
-/// The edits of a move, each with its inverse. Temporary assignments are unaffected.
-fn edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
+/// Builds the site edits that move an agent, each paired with its inverse. Temporary assignments are unaffected.
+fn move_edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
     let edit = |op, key: &str, value: Value| SiteEdit {
         op,
         section: "agent".to_owned(),

@@ -4,16 +4,16 @@ use ratatui::layout::Rect;
 use strowger_api::DashboardQueue;
 
 use super::canvas::{Canvas, below, strip};
-use super::dashboard::rule;
+use super::dashboard::draw_divider;
 use crate::console::grid::Tone;
 use crate::console::views::{ViewContext, percent};
 use crate::text;
 
-/// Samples of a trend, one per minute.
+/// Number of samples in a trend, at one per minute.
 const MINUTES: u16 = 30;
 /// Width of the vertical axis, which also separates charts.
 const AXIS_WIDTH: u16 = 6;
-/// A cell filled by 0 to 8 eighths.
+/// Block characters that fill 0 to 8 eighths of a cell.
 const BLOCKS: [&str; 9] = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 
 struct Trend {
@@ -29,26 +29,26 @@ struct Trend {
     goal: u64,
 }
 
-/// The last 30 minutes of the queue whose callers are shown.
-pub fn trend(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
+/// Draws trend charts of the last 30 minutes for the selected queue.
+pub fn draw_trends(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
     let theme = canvas.theme;
     let Some(queue) = ctx.model.selected_queue() else {
         return;
     };
     let title = format!("{}: {}", ctx.translate("last 30 minutes"), text::sanitise(&queue.name));
-    rule(canvas, area, &title, false);
+    draw_divider(canvas, area, &title, false);
     let area = below(area, 1);
     let (width, height) = (area.width / 3, area.height / 3);
     for (index, trend) in (0_u16..).zip(trends(ctx, queue)) {
         if width >= MINUTES + AXIS_WIDTH && area.height >= 5 {
-            panel(canvas, strip(area, index * width, width), &trend, ctx);
+            draw_chart(canvas, strip(area, index * width, width), &trend, ctx);
             continue;
         }
         let row = Rect { y: area.y + index * height, height, ..area };
         let (width, last) = (area.width.saturating_sub(40).max(MINUTES), height.saturating_sub(1));
         canvas.put(row, (3, last), &text::fit(&trend.name, 9), theme.strong());
         // A blank line keeps tall charts apart.
-        bars(canvas, below(strip(row, 13, width), u16::from(height > 2)), &trend);
+        draw_bars(canvas, below(strip(row, 13, width), u16::from(height > 2)), &trend);
         canvas.put(row, (15 + width, last), &trend.summary, theme.tone(Tone::Plain));
     }
 }
@@ -93,20 +93,20 @@ fn trends(ctx: &ViewContext<'_>, queue: &DashboardQueue) -> [Trend; 3] {
 }
 
 /// A chart with a heading and axes.
-fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, ctx: &ViewContext<'_>) {
+fn draw_chart(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, ctx: &ViewContext<'_>) {
     let (theme, dim) = (canvas.theme, canvas.theme.tone(Tone::Dim));
     let x = canvas.put(area, (AXIS_WIDTH, 0), &trend.name, theme.strong());
     canvas.put(area, (x + 2, 0), &trend.summary, theme.tone(Tone::Plain));
     let plot = Rect::new(area.x + AXIS_WIDTH, area.y + 1, area.width - AXIS_WIDTH, area.height - 2);
-    y_axis(canvas, area, (AXIS_WIDTH, plot.height), &format!("{}{}", trend.y_max, trend.unit));
-    bars(canvas, plot, trend);
+    draw_y_axis(canvas, area, (AXIS_WIDTH, plot.height), &format!("{}{}", trend.y_max, trend.unit));
+    draw_bars(canvas, plot, trend);
     let last = area.height - 1;
     canvas.put(area, (AXIS_WIDTH, last), &text::fit_right(ctx.translate("now"), usize::from(plot.width)), dim);
     canvas.put(area, (AXIS_WIDTH, last), ctx.translate("30 min ago"), dim);
 }
 
 /// A vertical axis below the title line, labelled from 0 to `top`.
-pub(super) fn y_axis(canvas: &mut Canvas<'_>, area: Rect, (width, height): (u16, u16), top: &str) {
+pub(super) fn draw_y_axis(canvas: &mut Canvas<'_>, area: Rect, (width, height): (u16, u16), top: &str) {
     let (width, dim) = (usize::from(width - 1), canvas.theme.tone(Tone::Dim));
     for y in 1..=height {
         let label = match y {
@@ -119,7 +119,7 @@ pub(super) fn y_axis(canvas: &mut Canvas<'_>, area: Rect, (width, height): (u16,
 }
 
 /// Bars that fill an area, with the newest sample at its right edge.
-fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
+fn draw_bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
     for x in 0..area.width {
         let age = usize::from(area.width - 1 - x) * usize::from(MINUTES) / usize::from(area.width);
         let Some(value) = trend.values.iter().rev().nth(age).copied().flatten() else {
@@ -133,7 +133,7 @@ fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
     }
 }
 
-/// The cells of a bar, from the bottom up. Zero is a thin line, unlike a missing sample.
+/// The cells of a bar, from the bottom up. Zero is drawn as a thin line, to distinguish it from a missing sample.
 pub(super) fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> {
     let height = u64::from(height);
     let eighths = 1 + value.saturating_mul((height * 8).saturating_sub(1)).div_ceil(top);

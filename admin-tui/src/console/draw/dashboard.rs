@@ -7,9 +7,9 @@ use std::time::Instant;
 use ratatui::layout::Rect;
 
 use super::canvas::{Canvas, below, line, strip};
-use super::charts::trend;
+use super::charts::draw_trends;
 use super::gauges::node_gauges;
-use super::list::rows;
+use super::list::draw_rows;
 use crate::console::app::App;
 use crate::console::grid::{Grid, Row, Tone};
 use crate::console::mouse::ClickAction;
@@ -106,19 +106,19 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
     if !is_wide {
         let core = [Alarms, Queues, Callers, Agents].map(|pane| request(list(pane), true));
         let others = [list(Stuck), Section::Trend].map(|section| request(section, false));
-        return column(canvas, area, app, &[&core[..], &others].concat(), now);
+        return draw_column(canvas, area, app, &[&core[..], &others].concat(), now);
     }
     let alarms = request(list(Alarms), true);
     let top = Rect { height: alarms.max.min(area.height), ..area };
-    let mut panes = column(canvas, top, app, &[alarms], now);
+    let mut panes = draw_column(canvas, top, app, &[alarms], now);
     let left = [list(Queues), list(Callers), Section::Trend].map(|section| request(section, true));
     let right = [list(Agents), list(Stuck), Section::Cluster].map(|section| request(section, true));
-    panes.extend(columns(canvas, below(area, top.height), app, [left, right], now));
+    panes.extend(draw_two_columns(canvas, below(area, top.height), app, [left, right], now));
     panes
 }
 
 /// Draws two columns. The trend is the last section on the left, or spans both if the lists leave room.
-fn columns(
+fn draw_two_columns(
     canvas: &mut Canvas<'_>,
     mut area: Rect,
     app: &App,
@@ -126,22 +126,23 @@ fn columns(
     now: Instant,
 ) -> Vec<Pane> {
     let needed = |requests: &[SizeRequest]| requests.iter().map(|request| request.max).fold(0, u16::saturating_add);
-    // The lists keep a fixed share, so that the charts do not move with every caller.
+    // The lists get at least two thirds of the height, so that the charts do not shift whenever a caller arrives or
+    // leaves.
     let lists = needed(&left[..2]).max(needed(&right)).max(area.height / 3 * 2);
     let mut left = &left[..];
     if area.height.saturating_sub(lists) >= CHART_HEIGHT_MIN {
-        trend(canvas, below(area, lists), &app.view_context(now));
+        draw_trends(canvas, below(area, lists), &app.view_context(now));
         (area.height, left) = (lists, &left[..2]);
     }
     let width = area.width * 3 / 5;
-    let mut panes = column(canvas, Rect { width, ..area }, app, left, now);
+    let mut panes = draw_column(canvas, Rect { width, ..area }, app, left, now);
     let rest = strip(area, width + 2, area.width - width - 2);
-    panes.extend(column(canvas, rest, app, &right, now));
+    panes.extend(draw_column(canvas, rest, app, &right, now));
     panes
 }
 
 /// Draws sections stacked vertically.
-fn column(canvas: &mut Canvas<'_>, area: Rect, app: &App, requests: &[SizeRequest], now: Instant) -> Vec<Pane> {
+fn draw_column(canvas: &mut Canvas<'_>, area: Rect, app: &App, requests: &[SizeRequest], now: Instant) -> Vec<Pane> {
     let mut panes = Vec::new();
     let mut y = area.y;
     for (request, height) in requests.iter().zip(allocate_heights(area.height, requests)) {
@@ -158,23 +159,25 @@ fn column(canvas: &mut Canvas<'_>, area: Rect, app: &App, requests: &[SizeReques
                 if !has_headings(pane, canvas.is_wide(WIDE_LAYOUT_WIDTH)) {
                     Arc::make_mut(&mut grid).has_headings = false;
                 }
-                heading(canvas, section_area, app, pane);
+                draw_heading(canvas, section_area, app, pane);
                 if pane == Pane::Alarms {
-                    alarms(canvas, inner, app, &grid);
+                    draw_alarms(canvas, inner, app, &grid);
                 } else {
-                    rows(canvas, inner, app, (pane, &grid));
+                    draw_rows(canvas, inner, app, (pane, &grid));
                 }
             }
             // These come last in their column, and take the remaining space.
-            Section::Trend => trend(canvas, below(area, section_area.y - area.y), &app.view_context(now)),
-            Section::Cluster => cluster_status(canvas, below(area, section_area.y - area.y), &app.view_context(now)),
+            Section::Trend => draw_trends(canvas, below(area, section_area.y - area.y), &app.view_context(now)),
+            Section::Cluster => {
+                draw_cluster_status(canvas, below(area, section_area.y - area.y), &app.view_context(now))
+            }
         }
     }
     panes
 }
 
-/// The rule above a list. A click on it shows the whole list.
-fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, pane: Pane) {
+/// Draws the titled divider above a list. Clicking it opens the full list.
+fn draw_heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, pane: Pane) {
     let translations = app.translations();
     let queue = app.model.dashboard.queue.as_deref().unwrap_or_default();
     let callers = translations.format("next callers: {queue}", &[("queue", queue)]);
@@ -186,12 +189,12 @@ fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, pane: Pane) {
         Pane::Agents => (translations.translate("agents, exceptions first"), View::Agents),
         Pane::Stuck => (translations.translate("stuck calls"), View::Calls),
     };
-    rule(canvas, area, title, app.focus() == pane);
+    draw_divider(canvas, area, title, app.focus() == pane);
     canvas.add_hit_area(line(area, 0), ClickAction::Show(view));
 }
 
-/// A titled rule in the first line of an area.
-pub(super) fn rule(canvas: &mut Canvas<'_>, area: Rect, title: &str, is_focused: bool) {
+/// Draws a horizontal divider with a title on the first line of an area.
+pub(super) fn draw_divider(canvas: &mut Canvas<'_>, area: Rect, title: &str, is_focused: bool) {
     let dim = canvas.theme.tone(Tone::Dim);
     canvas.put(area, (0, 0), &"─".repeat(usize::from(area.width)), dim);
     let style = if is_focused { canvas.theme.heading() } else { canvas.theme.strong() };
@@ -240,7 +243,7 @@ fn layout_alarm(row: &Row, width: u16) -> AlarmLayout {
 }
 
 /// Draws alarms, each with its remedy: inline, or on its own line if there is room.
-fn alarms(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
+fn draw_alarms(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     let theme = canvas.theme;
     if grid.rows.is_empty() {
         let (text, tone) = no_alarms_text(app);
@@ -293,8 +296,8 @@ fn alarms(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     }
 }
 
-/// The text shown when there are no alarms. A short wait with no agent available is not an alarm, but not healthy
-/// either.
+/// The text shown when there are no alarms. If callers are waiting with no agent available, it shows a warning, even
+/// though they have not waited long enough to raise an alarm.
 fn no_alarms_text(app: &App) -> (String, Tone) {
     let (translations, queues) = (app.translations(), &app.model.dashboard.queues);
     let starved = queues.iter().filter(|queue| queue.free == 0);
@@ -306,10 +309,10 @@ fn no_alarms_text(app: &App) -> (String, Tone) {
     (text, Tone::Warn)
 }
 
-/// One line for nodes and one for trunks.
-fn cluster_status(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
+/// Draws the cluster status: one line for nodes and one for trunks, followed by the node gauges.
+fn draw_cluster_status(canvas: &mut Canvas<'_>, area: Rect, ctx: &ViewContext<'_>) {
     let (model, theme) = (ctx.model, canvas.theme);
-    rule(canvas, area, ctx.translate("cluster"), false);
+    draw_divider(canvas, area, ctx.translate("cluster"), false);
     let mut x = 1;
     for node in &model.nodes {
         let is_up = node.state == "up";
@@ -341,7 +344,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn core_sections_get_lines_first_within_the_height() {
+    fn core_sections_are_allocated_height_first() {
         let request = |min, max, is_core| SizeRequest { section: Section::Trend, min, max, is_core };
         let requests = [
             request(2, 3, true),

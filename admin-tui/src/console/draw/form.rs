@@ -4,7 +4,7 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 
 use super::canvas::{Canvas, line};
-use super::popup::frame;
+use super::popup::draw_box;
 use crate::console::app::App;
 use crate::console::form::{Field, FieldKind, Form};
 use crate::console::grid::Tone;
@@ -17,7 +17,7 @@ const LABEL_WIDTH: u16 = 28;
 /// Lines for the hint or error.
 const FOOTER_LINES: usize = 3;
 
-pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
+pub fn draw_form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let (translations, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));
     let expanded =
@@ -27,7 +27,7 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let first = form.focus.saturating_sub(visible / 2).min(form.fields.len() - visible);
     canvas.clear(area);
     let blank = " ".repeat(width);
-    let inner = frame(canvas, area, &vec![blank.as_str(); visible + expanded.len() + FOOTER_LINES + 2]);
+    let inner = draw_box(canvas, area, &vec![blank.as_str(); visible + expanded.len() + FOOTER_LINES + 2]);
     canvas.clear(inner);
     let mut title = form.title.clone();
     if visible < form.fields.len() {
@@ -52,7 +52,7 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     }
 }
 
-/// A value that is too long for its row, in at most `rows` lines around the cursor.
+/// Wraps a value that is too long for its row, and returns at most `rows` lines, including the one with the cursor.
 fn expand(field: &Field, width: usize, rows: usize) -> Vec<String> {
     if field.kind == FieldKind::Secret || text::width(&field.text) + usize::from(LABEL_WIDTH) < width {
         return Vec::new();
@@ -111,7 +111,7 @@ fn field(canvas: &mut Canvas<'_>, row: Rect, translations: &Translations, field:
 }
 
 /// Draws an invitation link and passwords without a border, so that they can be selected with the mouse.
-pub fn credentials(canvas: &mut Canvas<'_>, area: Rect, paragraphs: &[String]) {
+pub fn draw_credentials(canvas: &mut Canvas<'_>, area: Rect, paragraphs: &[String]) {
     canvas.clear(area);
     let lines = paragraphs.iter().flat_map(|paragraph| {
         text::wrap(&text::sanitise(paragraph), usize::from(area.width)).into_iter().chain([String::new()])

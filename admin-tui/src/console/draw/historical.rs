@@ -18,7 +18,7 @@ const AXIS_WIDTH: u16 = 7;
 const CHART_LINES_MIN: u16 = 5;
 const CHART_LINES_MAX: u16 = 20;
 
-pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
+pub fn draw_view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
     let ctx = app.view_context(now);
     for (index, cell) in historical::summary(&ctx, app.view).iter().enumerate() {
         let style = match (index, cell.tone) {
@@ -43,10 +43,10 @@ pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
         }
         area.height = height;
     }
-    list::rows(canvas, area, app, (app.focus(), &grid));
+    list::draw_rows(canvas, area, app, (app.focus(), &grid));
 }
 
-/// Side by side, stacked, or only the first, as space allows.
+/// Draws two charts side by side or stacked, or only the first if there is no room for both.
 fn chart_pair(canvas: &mut Canvas<'_>, area: Rect, [first, second]: &[DayChart; 2]) {
     let (width, height) = (area.width / 2, area.height * 3 / 5);
     if usize::from(width.saturating_sub(AXIS_WIDTH)) >= first.bars.len() {
@@ -66,7 +66,7 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
     let peak = chart.bars.iter().filter_map(|bar| bar.value.max(bar.needed)).max();
     let (top, unit) = if chart.is_percent { (100, "%") } else { (peak.unwrap_or(0).max(1), "") };
     canvas.put(area, (AXIS_WIDTH, 0), &chart.title, theme.strong());
-    charts::y_axis(canvas, area, (AXIS_WIDTH, height), &format!("{top}{unit}"));
+    charts::draw_y_axis(canvas, area, (AXIS_WIDTH, height), &format!("{top}{unit}"));
     // Bars of unequal width would misrepresent their intervals.
     let plot_width = area.width - AXIS_WIDTH;
     let count = u16::try_from(chart.bars.len()).unwrap_or(plot_width).clamp(1, plot_width);
@@ -87,7 +87,7 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
     }
 }
 
-/// The cells of a bar, from the bottom up. Any shortfall takes at least one.
+/// The cells of a bar, from the bottom up. A shortfall always occupies at least one cell, so that it is visible.
 fn bar_cells(bar: &DayBar, top: u64, height: u16) -> Vec<(&'static str, Tone)> {
     let cells = |value: u64| value.saturating_mul(height.into()).div_ceil(top);
     let (solid, all, rest) = match (bar.value, bar.needed) {

@@ -29,9 +29,9 @@ const PANE_TERMINAL_WIDTH_MIN: u16 = 150;
 const PANE_WIDTH: u16 = 58;
 
 /// Draws the current view's list.
-pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+pub fn draw_view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     if app.view.topic() == Topic::Historical {
-        return super::historical::view(canvas, area, app, now);
+        return super::historical::draw_view(canvas, area, app, now);
     }
     let pane = app.focus();
     let grid = app.grid(pane, now);
@@ -42,7 +42,7 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         }
     } else if app.is_loaded(now) {
         let area = detail_pane(canvas, area, app, &grid, now);
-        rows(canvas, area, app, (pane, &grid));
+        draw_rows(canvas, area, app, (pane, &grid));
         if app.view == View::Nodes {
             let used = u16::try_from(grid.rows.len().max(1) + 2).unwrap_or(u16::MAX);
             super::gauges::node_gauges(canvas, below(area, used), &app.view_context(now));
@@ -74,13 +74,13 @@ fn detail_pane(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, now:
 }
 
 /// A list with its headings. It scrolls so that the selected row stays visible.
-pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (pane, grid): (Pane, &Grid)) {
+pub fn draw_rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (pane, grid): (Pane, &Grid)) {
     let theme = canvas.theme;
     let (selected, is_focused) = (app.selected_index(pane, grid), app.focus() == pane);
     let layout = grid.layout(usize::from(area.width.saturating_sub(GUTTER + 1)));
     let top = u16::from(grid.has_headings);
     if grid.has_headings {
-        headings(canvas, area, app, (pane, grid), &layout.widths);
+        draw_headings(canvas, area, app, (pane, grid), &layout.widths);
     }
     if grid.rows.is_empty() {
         empty_state(canvas, area, app, grid, top);
@@ -157,7 +157,7 @@ fn empty_state(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top:
     canvas.put(area, (GUTTER, top), &reason, canvas.theme.tone(Tone::Dim));
 }
 
-fn headings(canvas: &mut Canvas<'_>, area: Rect, app: &App, (pane, grid): (Pane, &Grid), widths: &[usize]) {
+fn draw_headings(canvas: &mut Canvas<'_>, area: Rect, app: &App, (pane, grid): (Pane, &Grid), widths: &[usize]) {
     let (sort, style) = (app.sort(pane), canvas.theme.heading());
     let columns = grid.columns.iter().zip(&grid.headings).zip(widths);
     let mut x = GUTTER;
@@ -183,7 +183,7 @@ fn align(align: Align, text: &str, width: usize) -> String {
 }
 
 /// Draws the open detail page.
-pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, selected): (&[Line], usize)) {
+pub fn draw_detail_page(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, selected): (&[Line], usize)) {
     let theme = canvas.theme;
     let mut height = usize::from(area.height);
     if lines.len() > height && height > 1 {

@@ -61,33 +61,33 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
         canvas.put(area, (0, 0), &text, Style::default());
         return last_frame;
     }
-    title(&mut canvas, line(area, 0), app, now);
-    key_metrics(&mut canvas, line(area, 1), app, now);
+    draw_title_bar(&mut canvas, line(area, 0), app, now);
+    draw_key_metrics(&mut canvas, line(area, 1), app, now);
     let body = Rect { y: area.y + 2, height: area.height - 4, ..area };
     let content = canvas::below(body, 1);
     let lines = app.detail_lines(now);
     if app.mode == Mode::Help {
         last_frame.scroll_max = help::draw(&mut canvas, body, app, now);
     } else if let Mode::Page(open) = &app.mode {
-        last_frame.scroll_max = page::page(&mut canvas, body, app, open);
+        last_frame.scroll_max = page::draw_page(&mut canvas, body, app, open);
     } else if let Some((lines, selected)) = &lines {
-        breadcrumbs(&mut canvas, line(body, 0), app);
-        list::detail(&mut canvas, content, app, (lines.as_slice(), *selected));
+        draw_breadcrumbs(&mut canvas, line(body, 0), app);
+        list::draw_detail_page(&mut canvas, content, app, (lines.as_slice(), *selected));
     } else if app.view == View::Overview {
         last_frame.panes = dashboard::draw(&mut canvas, body, app, now);
     } else {
-        tabs(&mut canvas, line(body, 0), app, now);
-        list::view(&mut canvas, content, app, now);
+        draw_tabs(&mut canvas, line(body, 0), app, now);
+        list::draw_view(&mut canvas, content, app, now);
     }
-    status(&mut canvas, line(area, area.height - 2), app, now);
-    key_bar(&mut canvas, line(area, area.height - 1), app, now);
-    error_overlay(&mut canvas, area, app, now);
+    draw_status_line(&mut canvas, line(area, area.height - 2), app, now);
+    draw_key_bar(&mut canvas, line(area, area.height - 1), app, now);
+    draw_error_overlay(&mut canvas, area, app, now);
     match &app.mode {
         Mode::Bulk(run) => bulk::draw(&mut canvas, body, run, app.translations()),
         Mode::Confirm(action) => popup::confirm(&mut canvas, area, action, app.translations()),
         Mode::Prompt(prompt) => popup::input_prompt(&mut canvas, area, prompt, app.translations()),
-        Mode::Form(open) => form::form(&mut canvas, body, app, open),
-        Mode::Credentials(lines) => form::credentials(&mut canvas, body, lines),
+        Mode::Form(open) => form::draw_form(&mut canvas, body, app, open),
+        Mode::Credentials(lines) => form::draw_credentials(&mut canvas, body, lines),
         Mode::Link(link) => popup::link(&mut canvas, area, link, app.translations()),
         Mode::Browse | Mode::Filter | Mode::Help | Mode::Page(_) => {}
     }
@@ -102,7 +102,7 @@ const NO_QUORUM: &str = "SW0605";
 const LONG_WARNING_WIDTH: u16 = 80;
 
 /// The title bar: cluster name, alarms and nodes, with the site's clock and data freshness on the right.
-fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_title_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, translations) = (canvas.theme, app.translations());
     canvas.style(area, theme.title());
     let cluster = app.model.cluster.as_ref();
@@ -133,7 +133,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let style = if up == nodes.len() { theme.title() } else { theme.alarm() };
         canvas.put_clickable(area, (x, 0), (text.as_str(), style), ClickAction::Show(View::Nodes));
     }
-    let mut status = freshness(app, now);
+    let mut status = freshness_text(app, now);
     let lacks_quorum = alarms.iter().any(|alarm| alarm.code == NO_QUORUM);
     if lacks_quorum && !is_stale(app, now) {
         let reason = if area.width < LONG_WARNING_WIDTH {
@@ -145,7 +145,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     } else if app.is_read_only && !is_stale(app, now) {
         translations.translate("READ ONLY").clone_into(&mut status);
     }
-    let text = format!("{} {status} ", clock(app, now));
+    let text = format!("{} {status} ", clock_text(app, now));
     let start = usize::from(area.width).saturating_sub(text::width(&text));
     let style = if lacks_quorum || is_stale(app, now) { theme.alarm() } else { theme.title() };
     let start = u16::try_from(start).unwrap_or(0);
@@ -153,7 +153,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 }
 
 /// The current time in the site's time zone.
-fn clock(app: &App, now: Instant) -> String {
+fn clock_text(app: &App, now: Instant) -> String {
     let stamp = app.model.clock_ms(now);
     let stamp = stamp.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     stamp.map_or_else(String::new, |stamp| {
@@ -167,7 +167,7 @@ fn is_stale(app: &App, now: Instant) -> bool {
     age.is_none_or(|age| age > limits::STALE_AFTER)
 }
 
-fn freshness(app: &App, now: Instant) -> String {
+fn freshness_text(app: &App, now: Instant) -> String {
     let translations = app.translations();
     match app.model.scheduler.age(Topic::Dashboard, now) {
         None => translations.translate("NO DATA YET").to_owned(),
@@ -178,7 +178,7 @@ fn freshness(app: &App, now: Instant) -> String {
 }
 
 /// The key metrics line. Metrics that do not fit are dropped from the right.
-fn key_metrics(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_key_metrics(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, translations) = (canvas.theme, app.translations());
     let total = &app.model.dashboard.total;
     let since = total.oldest_since_at();
@@ -199,9 +199,9 @@ fn key_metrics(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let abandoned = today.map_or(0, |service| service.abandoned);
     let abandon_rate = format_percent(today.and_then(|service| service.abandoned_permille));
     let metrics = [
-        (translations.translate("WAITING"), waiting(app), waiting_tone),
+        (translations.translate("WAITING"), waiting_text(app), waiting_tone),
         (translations.translate("LONGEST"), longest.map_or_else(|| "-".to_owned(), text::duration), waiting_tone),
-        ready(app, ready_tone),
+        ready_metric(app, ready_tone),
         (sl_label.as_str(), translations.format("{level} goal {goal}", &values), Tone::Warn.when(is_below(sl_today))),
         (translations.translate("ABANDONED"), format!("{abandoned} ({abandon_rate})"), Tone::Plain),
         (translations.translate("SL LAST 30 MIN"), format_percent(half_hour), Tone::Warn.when(is_below(half_hour))),
@@ -219,8 +219,8 @@ fn key_metrics(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-/// Waiting calls and chats, with the chats' share.
-fn waiting(app: &App) -> String {
+/// The total of waiting calls and chats, followed by the number of chats if there are any.
+fn waiting_text(app: &App) -> String {
     let total = &app.model.dashboard.total;
     let all = total.all_waiting();
     match total.chats {
@@ -230,7 +230,7 @@ fn waiting(app: &App) -> String {
 }
 
 /// Ready agents, or `ELIGIBLE 0/n` if none of them can take a waiting caller.
-fn ready(app: &App, tone: Tone) -> (&str, String, Tone) {
+fn ready_metric(app: &App, tone: Tone) -> (&str, String, Tone) {
     let (dashboard, translations) = (&app.model.dashboard, app.translations());
     match (dashboard.total.free, dashboard.agents.get("ready").copied()) {
         (0, Some(ready @ 1..)) => (translations.translate("ELIGIBLE"), format!("0/{ready}"), tone),
@@ -239,7 +239,7 @@ fn ready(app: &App, tone: Tone) -> (&str, String, Tone) {
 }
 
 /// The view tabs, or the filter line while a filter is set.
-fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, translations) = (canvas.theme, app.translations());
     let is_typing = app.mode == Mode::Filter;
     let pane = Pane::List(app.view);
@@ -259,7 +259,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         return;
     }
     if app.listing().is_some() {
-        return breadcrumbs(canvas, area, app);
+        return draw_breadcrumbs(canvas, area, app);
     }
     let tabs: Vec<(View, String)> = View::ALL
         .into_iter()
@@ -286,7 +286,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 }
 
 /// Breadcrumbs to the open detail page.
-fn breadcrumbs(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
+fn draw_breadcrumbs(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     let theme = canvas.theme;
     let first = app.view_title();
     let back = app.listing().map_or(ClickAction::Show(app.view), |_| ClickAction::Key(KeyCode::Esc));
@@ -299,7 +299,7 @@ fn breadcrumbs(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
 
 /// The status line: the last action with its undo key, or else a ringing transfer, a connection error or the attached
 /// node.
-fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_status_line(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, translations) = (canvas.theme, app.translations());
     let mut area = area;
     if app.shows_list() && !app.marks.rows.is_empty() {
@@ -331,7 +331,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 }
 
 /// The full text of a failed command, or the reason why the data is stale, above the key bar.
-fn error_overlay(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_error_overlay(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let failed = app.notice().filter(|notice| notice.is_error);
     let connection_error = app.connection.error.as_ref().filter(|_| is_stale(app, now));
     let Some(message) = failed.map(|notice| &notice.text).or(connection_error) else {
@@ -348,7 +348,7 @@ fn error_overlay(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+fn draw_key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let keys = match &app.mode {
         Mode::Filter => vec![(ENTER, english("apply")), (ESC, english("clear filter"))],
         Mode::Prompt(_) => vec![(ENTER, english("confirm")), CANCEL],
@@ -369,17 +369,18 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         Mode::Page(page) => page.keys(app.is_read_only),
         Mode::Link(_) if app.has_browser => vec![(ENTER, english("open")), BACK],
         Mode::Help | Mode::Link(_) | Mode::Credentials(_) => vec![BACK],
-        Mode::Browse => return command_bar(canvas, area, app, now),
+        Mode::Browse => return draw_command_bar(canvas, area, app, now),
     };
     let mut x = 1;
     for ((name, code), label) in keys {
         let label = app.translations().translate(label);
-        x = key_hint(canvas, area, x, (name, label), code);
+        x = draw_key_hint(canvas, area, x, (name, label), code);
     }
 }
 
-/// The key bindings for the selected row, by priority, as many as fit. Space is always reserved for help and `:`.
-fn command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+/// Draws as many of the selected row's key bindings as fit, in priority order. Space is always reserved for help and
+/// `:`.
+fn draw_command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let translations = app.translations();
     let all = app.bindings(now).filter(|binding| !binding.label.is_empty());
     let (pinned, mut others): (Vec<&Binding>, Vec<&Binding>) =
@@ -428,12 +429,12 @@ fn command_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             continue;
         };
         if is_pinned || usize::from(x) + columns(binding) <= space + 2 {
-            x = key_hint(canvas, area, x, (binding.name, translations.translate(binding.label)), code);
+            x = draw_key_hint(canvas, area, x, (binding.name, translations.translate(binding.label)), code);
         }
     }
 }
 
-fn key_hint(canvas: &mut Canvas<'_>, area: Rect, x: u16, (key, label): (&str, &str), code: KeyCode) -> u16 {
+fn draw_key_hint(canvas: &mut Canvas<'_>, area: Rect, x: u16, (key, label): (&str, &str), code: KeyCode) -> u16 {
     let style = canvas.theme.key();
     let after = canvas.put_clickable(area, (x, 0), (key, style), ClickAction::Key(code));
     let label = format!(" {label}");

@@ -12,13 +12,13 @@ use crate::console::page::history::{HistoryPage, HistoryPhase};
 use crate::text;
 
 /// Draws a page, and returns the number of lines by which it can scroll.
-pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> usize {
+pub fn draw_page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> usize {
     let (translations, theme, width) = (app.translations(), canvas.theme, usize::from(area.width));
     let (title, paragraphs) = match page {
         Page::Import(import) => (import.title(), import.lines(translations, width)),
         Page::History(history) => {
             if history.phase == HistoryPhase::Versions {
-                area = below(area, versions(canvas, area, app, history) + 1);
+                area = below(area, draw_version_list(canvas, area, app, history) + 1);
             }
             (diff_title(app, history), history.lines(translations))
         }
@@ -58,7 +58,7 @@ fn diff_title(app: &App, history: &HistoryPage) -> String {
 }
 
 /// Draws the list in at most half of the area, and returns its height.
-fn versions(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPage) -> u16 {
+fn draw_version_list(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPage) -> u16 {
     let (translations, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width);
     let widths = [9, 17, width / 7, width.saturating_sub(29 + width / 7)];
@@ -72,7 +72,7 @@ fn versions(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPag
         let (marker, style) =
             if index == history.selected { ('>', theme.selected()) } else { (' ', theme.tone(Tone::Plain)) };
         let number = format!("{marker} {}{}", version.version, if version.current { " ●" } else { "" });
-        let minute: String = text::local(&version.applied_at, &app.model.zone()).chars().take(16).collect();
+        let minute: String = text::format_local_time(&version.applied_at, &app.model.zone()).chars().take(16).collect();
         let change = version.diff.iter().flatten().take(8).cloned().collect::<Vec<_>>().join("; ");
         canvas.put(area, (0, y), &row([&number, &minute, version.author.as_deref().unwrap_or("-"), &change]), style);
         canvas.add_hit_area(line(area, y), ClickAction::Choice(index));

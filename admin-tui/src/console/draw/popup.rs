@@ -20,7 +20,7 @@ pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, action: &UserAction, transla
     let question_lines = wrapped(&format!("{}?", action.description), area);
     let mut lines: Vec<&str> = question_lines.iter().map(String::as_str).collect();
     lines.extend(["", answers.as_str()]);
-    let inner = frame(canvas, area, &lines);
+    let inner = draw_box(canvas, area, &lines);
     let answer_line = u16::try_from(question_lines.len() + 1).unwrap_or(u16::MAX);
     let yes_width = u16::try_from(text::width(yes)).unwrap_or(0);
     for (x, width, key) in [(0, yes_width, 'y'), (yes_width + 5, inner.width.saturating_sub(yes_width + 5), 'n')] {
@@ -47,7 +47,7 @@ pub fn input_prompt(canvas: &mut Canvas<'_>, area: Rect, prompt: &InputPrompt, t
     let items: Vec<(usize, &str)> = items.map(|(at, (_, item))| (at, &*item.label)).collect();
     let first_item_line = lines.len();
     lines.extend(items.iter().map(|(_, label)| *label));
-    let inner = frame(canvas, area, &lines);
+    let inner = draw_box(canvas, area, &lines);
     for (y, (at, _)) in (first_item_line..).zip(items) {
         let row = line(inner, u16::try_from(y).unwrap_or(u16::MAX));
         if selected == Some(at) {
@@ -66,7 +66,7 @@ pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, translations: &Tran
     let copied = translations.translate("Copied to the clipboard, if your terminal allows it.");
     let texts = [about, "", link, "", copied].map(|text| wrapped(&text::sanitise(text), area));
     let lines: Vec<&str> = texts.iter().flatten().map(String::as_str).collect();
-    frame(canvas, area, &lines);
+    draw_box(canvas, area, &lines);
 }
 
 /// Wraps text to fit in a popup.
@@ -75,7 +75,7 @@ fn wrapped(text: &str, area: Rect) -> Vec<String> {
 }
 
 /// Draws a centred box with these lines, and returns its inner area.
-pub(super) fn frame(canvas: &mut Canvas<'_>, area: Rect, lines: &[&str]) -> Rect {
+pub(super) fn draw_box(canvas: &mut Canvas<'_>, area: Rect, lines: &[&str]) -> Rect {
     let longest = lines.iter().map(|line| text::width(line)).max();
     let inner = longest.unwrap_or(0).clamp(20, usize::from(area.width).saturating_sub(6).max(20));
     let width = u16::try_from(inner + 4).unwrap_or(area.width);

@@ -6,7 +6,7 @@ use strowger_api::SiteObjects;
 use super::*;
 use crate::console::i18n::Languages;
 
-fn loaded(section: &str, keys: &[&str], values: &Value) -> SiteObjects {
+fn site_objects(section: &str, keys: &[&str], values: &Value) -> SiteObjects {
     let keys: Vec<Value> = keys
         .iter()
         .map(|key| match *key {
@@ -39,7 +39,7 @@ fn request(form: &Form) -> Value {
 #[test]
 fn only_local_changes_are_sent_after_a_conflict() {
     let translations = Translations::default();
-    let agent = |name: &str| loaded("agent", &["name", "queues"], &json!({ "name": name, "queues": ["main"] }));
+    let agent = |name: &str| site_objects("agent", &["name", "queues"], &json!({ "name": name, "queues": ["main"] }));
     let mut form = site::form(&agent("Amy"), &translations);
     press(&mut form, "伟←王\t,→");
     assert_eq!(request(&form)["edits"][0]["values"], json!({ "name": "王伟", "queues": "main, 销售" }));
@@ -50,7 +50,7 @@ fn only_local_changes_are_sent_after_a_conflict() {
 
 #[test]
 fn typed_secret_is_sent_only_as_a_file() {
-    let trunk = loaded("trunk", &["password_file"], &json!({ "password_file": "shared.secret" }));
+    let trunk = site_objects("trunk", &["password_file"], &json!({ "password_file": "shared.secret" }));
     let mut form = site::form(&trunk, &Translations::default());
     press(&mut form, "←,pw");
     let request = request(&form);
@@ -104,7 +104,7 @@ fn every_section_has_a_translated_form_with_all_its_keys() {
             .filter_map(|line| Some(line.trim_start_matches("# or ").split_once(" = ")?.0))
             .filter(|key| key.starts_with(char::is_alphabetic))
             .collect();
-        let form = site::form(&loaded(section, &keys, &json!({})), translations);
+        let form = site::form(&site_objects(section, &keys, &json!({})), translations);
         for key in keys {
             let field = form.fields.iter().find(|field| field.key.split('.').next() == Some(key));
             if translations.translate(&field.expect(key).label).is_ascii() {

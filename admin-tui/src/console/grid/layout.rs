@@ -10,7 +10,7 @@ use crate::text;
 const NAME_COLUMNS: [&str; 11] =
     ["QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID", "TARGET", "ENTITY", "TO"];
 
-/// With more names, trying every position of the ellipsis would delay the redraw.
+/// With more names than this, only two ellipsis positions are tried, because trying all of them would delay the redraw.
 const SEARCHED_NAMES_MAX: usize = 500;
 
 /// Sizes of the columns that fit in the available width.
@@ -76,8 +76,9 @@ impl Grid {
         Layout { widths, tails }
     }
 
-    /// Narrows the columns of a generic list to their content if `spare` cannot prevent truncation, and returns the
-    /// width gained. Other views keep their minimums, so that live values do not shift the columns.
+    /// Shrinks the columns of a generic list to fit their content if the `spare` width is not enough to avoid
+    /// truncation, and returns the width gained. Other views keep their minimum widths, so that changing values do not
+    /// shift the columns.
     fn reclaim_padding(&self, widths: &mut [usize], content_widths: &[usize], spare: usize) -> usize {
         let is_generic = self.rows.first().is_some_and(|row| row.target.kind == TargetKind::Resource);
         let shortfall: usize = content_widths
@@ -98,10 +99,11 @@ impl Grid {
     }
 }
 
-/// A tail length that keeps `names` distinct in `width` columns: none if possible, otherwise preferably half.
+/// Finds how much text to keep after the ellipsis so that `names` stay distinct when truncated to `width`. Prefers
+/// keeping none, then half the width.
 fn distinct_tail(names: &HashSet<&str>, width: usize) -> Option<usize> {
     [0, width / 2].into_iter().chain((1..width).filter(|_| names.len() <= SEARCHED_NAMES_MAX)).find(|tail| {
         let mut seen = HashSet::new();
-        names.iter().all(|name| text::width(name) <= width || seen.insert(text::ends(name, width, *tail)))
+        names.iter().all(|name| text::width(name) <= width || seen.insert(text::truncation_parts(name, width, *tail)))
     })
 }

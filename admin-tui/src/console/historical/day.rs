@@ -1,4 +1,5 @@
-//! One day as a list and charts: the statistics of queues or agents, or the forecast against the shifts.
+//! Tables and charts for a single day: queue statistics, agent statistics, or forecast staffing needs compared with
+//! scheduled shifts.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -86,7 +87,7 @@ pub struct DayBar {
     pub start: String,
     /// `None` if it is unknown.
     pub value: Option<u64>,
-    /// A level against which shortfall and surplus are drawn.
+    /// The required level. If set, the bar also shows the shortfall or surplus.
     pub needed: Option<u64>,
     pub tone: Tone,
 }
@@ -178,7 +179,7 @@ pub fn charts(ctx: &ViewContext<'_>, view: View) -> Option<[DayChart; 2]> {
         let bars = hours.take_while(|at| *at < end).map(|at| {
             let hour = at.as_millisecond()..at.as_millisecond() + 3_600_000;
             let found = stored.iter().find(|stats| {
-                stats.from_at.as_deref().and_then(text::instant_ms).is_some_and(|from| hour.contains(&from))
+                stats.from_at.as_deref().and_then(text::parse_timestamp_ms).is_some_and(|from| hour.contains(&from))
             });
             let tone = match found.filter(|_| is_percent && view == View::QueueStatistics) {
                 Some(stats) if misses_goal(ctx, stats) => Tone::Bad,

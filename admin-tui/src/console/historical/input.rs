@@ -117,14 +117,15 @@ impl App {
     }
 
     fn step_replay(&mut self, seconds: i64, now: Instant) {
-        let from = self.model.historical.instant.as_deref().and_then(text::instant_ms);
+        let from = self.model.historical.instant.as_deref().and_then(text::parse_timestamp_ms);
         let to = from.zip(self.model.clock_ms(now)).map(|(from, latest)| (from + 1_000 * seconds).min(latest));
         if let Some(to) = to.and_then(|ms| Timestamp::from_millisecond(ms).ok()) {
             self.model.historical.instant = Some(format!("{to:.3}"));
         }
     }
 
-    /// Opens a row: a subject's intervals, an interval's replay, or a replayed agent's call.
+    /// Drills down into a row. A queue, agent or pool opens its intervals; an interval opens its replay; an agent in a
+    /// replay opens their call.
     pub fn open_historical_row(&mut self, id: &str) {
         match (self.view, self.model.historical.shows_intervals) {
             (View::Replay, _) => {

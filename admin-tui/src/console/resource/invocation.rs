@@ -17,7 +17,7 @@ use crate::console::i18n::{Translations, english};
 use crate::error::{Failure, describe_read_error};
 use crate::{limits, text};
 
-/// Exceeds every operation's upload limit, so that the node reports the actual one.
+/// Maximum file size to read. It exceeds every operation's upload limit, so that the node reports the actual limit.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// An action that the user can choose.
@@ -47,7 +47,7 @@ impl Invocation {
     pub fn unbound_inputs(&self) -> impl Iterator<Item = &Property> {
         let is_selected = self.subject.is_some() && self.entry.takes_filter();
         self.entry.inputs.iter().filter(move |input| {
-            // Correlation ids and concurrency guards.
+            // Correlation IDs and optimistic concurrency fields are not entered by the user.
             let is_internal = !input.is_required && ["command", "version", "seen"].contains(&input.name.as_str());
             !(is_selected || is_internal || self.bound.contains_key(&input.name) || is_paging(self.entry, &input.name))
         })
@@ -86,7 +86,8 @@ impl Invocation {
             match input.kind {
                 _ if is_duration(input) && !value.is_null() => {
                     let typed = plain_text(value);
-                    *value = typed.parse::<u64>().or_else(|_| text::duration_s(&typed)).map_err(|_| index)?.into();
+                    *value =
+                        typed.parse::<u64>().or_else(|_| text::parse_duration_s(&typed)).map_err(|_| index)?.into();
                 }
                 FieldKind::Map if is_patch => *value = merge_patch(&self.initial[&input.name], value),
                 // `null` would leave the field unchanged.
@@ -104,7 +105,8 @@ pub fn is_duration(input: &Property) -> bool {
     input.kind == FieldKind::Integer && input.name.ends_with("_s")
 }
 
-/// The changed keys, with `null` for removed ones. Unchanged values may be masked, and must not be written back.
+/// Builds a patch of only the changed keys, with `null` for removed ones. Unchanged values may be masked, so they must
+/// not be written back.
 fn merge_patch(old: &Value, new: &Value) -> Value {
     let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(Arguments::keys);
     keys.filter(|key| old[*key] != new[*key]).map(|key| (key.clone(), new[key].clone())).collect()

@@ -58,7 +58,7 @@ fn agents_sort_naturally_and_filter_by_exact_team() {
 }
 
 #[test]
-fn bulk_move_and_undo_each_take_one_version() {
+fn bulk_move_and_undo_each_create_one_site_version() {
     let mut console = large_site_console();
     assert_eq!(console.keys("@team7\n*vsales\n"), [Effect::Form(Job::BaseVersion)]);
     console.send(Msg::Form(Box::new(Ok(Outcome::BaseVersion(Some(7))))));
@@ -109,7 +109,7 @@ fn rate_limited_row_is_retried_on_the_next_tick() {
 }
 
 #[test]
-fn agents_already_in_the_state_are_skipped() {
+fn bulk_action_skips_agents_already_in_target_state() {
     let mut console = TestConsole::new();
     console.keys("3*o");
     assert_shows(&mut console, "apply to 4 of 5?");

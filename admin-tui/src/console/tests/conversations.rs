@@ -45,7 +45,7 @@ fn conversations_show_wait_reason_and_accept_actions() {
 }
 
 #[test]
-fn agents_are_shown_as_chatting_or_without_an_inbox() {
+fn agent_list_shows_chatting_and_inbox_offline() {
     let mut agents =
         [("agent001", "talking"), ("agent002", "ready")].map(|(id, state)| super::agent(id, "Li Na", state, None));
     (agents[0].chats, agents[1].inbox_connected) = (2, Some(false));

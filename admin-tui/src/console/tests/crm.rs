@@ -253,10 +253,11 @@ fn actions() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
         ("/王伟\n↓↓b\n", add_task(Value::Null), None),
         ("Mp", campaign_command("pause"), Some(campaign_command("resume"))),
         ("Mr", campaign_command("resume"), Some(campaign_command("pause"))),
-        // The last line of a campaign is a task.
+        // The last line of a campaign's detail page is a task.
         ("M\nGxy", remove_task, None),
         ("M\nGdnow\n", reschedule, None),
-        // The second case has a callback, which is the first of its two dates.
+        // The second case has a callback, so rescheduling asks which date to change; the callback time is the first
+        // choice.
         ("C↓d\nnow\n", call(json!("now")), Some(call(json!(ago(-5_400))))),
     ]
 }
@@ -276,7 +277,7 @@ fn case_and_campaign_actions_are_sent_and_undone() {
     }
 }
 
-/// Opens the first alarm. Reports are a generic list, which is fetched only then.
+/// Opens the first alarm. A report alarm opens a generic list, which is only fetched at that point, so this serves it.
 fn open_alarm(console: &mut TestConsole) {
     console.keys("7\n");
     if console.app.listing().is_some() {
@@ -336,7 +337,7 @@ fn alarm_reason_is_shown_in_full() {
 }
 
 #[test]
-fn action_on_an_unloaded_target_opens_it_first() {
+fn action_on_unloaded_target_opens_its_detail_page() {
     for (kind, id, key) in [(TargetKind::Case, "case_9", "f"), (TargetKind::Customer, "c9", "c")] {
         let mut console = TestConsole::new();
         let mut task = task("task_1", "Ann Lee", "due");
@@ -458,7 +459,7 @@ fn customer_page_refreshes_only_for_its_customer() {
 }
 
 #[test]
-fn a_campaign_shows_its_lists_and_pauses_one() {
+fn campaign_page_shows_and_pauses_lead_lists() {
     let mut console = TestConsole::new();
     console.keys("M\n");
     console.respond(TopicResponse::LeadLists(vec![strowger_api::LeadList {

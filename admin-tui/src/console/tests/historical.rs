@@ -59,7 +59,7 @@ fn daily_statistics_drill_down_to_hours_and_replay() {
 }
 
 #[test]
-fn staffing_charts_tomorrows_shortfall() {
+fn staffing_view_shows_tomorrows_shortfall() {
     let mut console = TestConsole::new();
     let intervals = (0..48).map(|index| {
         let needed = if index == 21 { 9 } else { 4 };

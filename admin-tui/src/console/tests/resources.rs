@@ -55,7 +55,7 @@ impl TestConsole {
             .collect()
     }
 
-    /// Submits the open form with its required fields, or else its first, and confirms.
+    /// Fills in the open form's first field and all required fields, submits it, and accepts any confirmation.
     fn complete_dialogs(&mut self) -> Vec<Effect> {
         let mut effects = Vec::new();
         if let Mode::Form(form) = &mut self.app.mode {
@@ -85,7 +85,7 @@ fn sent_request(effects: &[Effect]) -> (Box<UserAction>, String, Value) {
     (action.clone(), line, request.body().expect("a body"))
 }
 
-/// Opens a list from the index, and gives it one row.
+/// Opens a list from the index, and responds with one sample row.
 fn open_sample(console: &mut TestConsole, list: &'static Entry) {
     console.app.show_view(View::Resources);
     console.keys("g");
@@ -218,7 +218,7 @@ fn short_names_find_their_lists() {
 }
 
 #[test]
-fn pages_follow_the_cursor_and_the_query() {
+fn list_paginates_on_scroll_and_resets_on_new_query() {
     let page = |from: u32, to: u32| -> Value {
         (from..to).map(|n| json!({ "cursor": format!("c{n}"), "at": AT, "by": format!("user{n}\u{1b}[2J") })).collect()
     };
@@ -258,7 +258,7 @@ fn failed_form_keeps_input_and_secret_stays_until_dismissed() {
 }
 
 #[test]
-fn a_row_supplies_the_path_query_or_filter() {
+fn row_action_takes_its_arguments_from_the_row() {
     let mut console = TestConsole::with_list("dnc", json!([{ "number": "+4930", "client": "acme" }]));
     assert!(console.keys("xnx").is_empty());
     assert_eq!(sent_request(&console.keys("y")).1, "DELETE /v1/optouts/%2B4930?client=acme");
@@ -448,7 +448,7 @@ fn enumerated_values_are_translated_but_names_are_not() {
 }
 
 #[test]
-fn empty_columns_yield_their_width_to_truncated_ones() {
+fn truncated_columns_reclaim_width_from_empty_ones() {
     let name = "wallboard-in-the-second-floor-lobby";
     let rows = json!([{ "id": "tok_1", "name": name, "role": "reader" }]);
     TestConsole::with_list("tokens", rows).assert_text(name);

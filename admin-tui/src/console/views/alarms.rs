@@ -22,10 +22,10 @@ const PAUSED_AGENTS_MAX: usize = 3;
 const CASES_OVERDUE: &str = "SW0690";
 /// Alarm code: quarantined, failed and unknown messages.
 const MESSAGE_PROBLEMS: &str = "SW0801";
-/// With fewer calls in half an hour, a missed goal may be noise.
+/// Minimum number of calls in the last half hour for a missed goal to be reported; with fewer, it may be noise.
 const SAMPLE_SIZE_MIN: u64 = 10;
 
-/// The overview shows only the problem and the action.
+/// Columns of the alarm list. The overview shows only the first two.
 pub static COLUMNS: [Column; 5] =
     [left("PROBLEM", 30), left("ACTION", 12), right("TIME", 7), right("COUNT", 5), left("CODE", 6)];
 
@@ -33,7 +33,7 @@ pub static COLUMNS: [Column; 5] =
 pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     let alarms = ctx.model.dashboard.alarms.iter();
     let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(ctx, alarm)).collect();
-    rows.extend(below_goal(ctx.model).map(|breach| goal_row(ctx, &breach)));
+    rows.extend(queues_below_goal(ctx.model).map(|breach| goal_row(ctx, &breach)));
     rows.extend(follow_up_rows(ctx));
     Grid::new(&COLUMNS, rows, ctx.translations)
 }
@@ -42,7 +42,7 @@ pub fn problem_count(model: &Model) -> usize {
     let has_new_voicemail = model.mailboxes.iter().any(|mailbox| mailbox.new > 0);
     let follow_ups = usize::from(has_new_voicemail) + usize::from(model.dashboard.abandoned_callers > 0);
     model.dashboard.alarms.len()
-        + below_goal(model).count()
+        + queues_below_goal(model).count()
         + follow_ups
         + usize::from(conversations_waiting(model) > 0)
 }
@@ -59,7 +59,7 @@ struct GoalBreach<'m> {
 }
 
 /// Queues below their goal, except those that already have an alarm.
-fn below_goal(model: &Model) -> impl Iterator<Item = GoalBreach<'_>> {
+fn queues_below_goal(model: &Model) -> impl Iterator<Item = GoalBreach<'_>> {
     model.dashboard.queues.iter().filter_map(|queue| {
         let recent = queue.half_hour.as_ref()?;
         let (level, goal) = recent.sl_permille.zip(queue.sl_goal_permille)?;
@@ -99,7 +99,7 @@ fn alarm_row(ctx: &ViewContext<'_>, alarm: &Alarm) -> Row {
     row(kind, &id, cells).urgent(alarm.severity != "warning" && alarm.acknowledged_by.is_none())
 }
 
-pub fn unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm> {
+pub fn find_unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm> {
     let mut alarms = model.dashboard.alarms.iter();
     alarms.find(|alarm| alarm.acknowledged_by.is_none() && alarm_target(alarm) == *target)
 }
@@ -122,7 +122,7 @@ fn alarm_target(alarm: &Alarm) -> Target {
         (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
         // Likewise target a single no-audio call or waiting VIP directly.
         (code, [call]) if entity_kind(code) == Some(TargetKind::Call) => Target::new(TargetKind::Call, call),
-        _ => Target::new(TargetKind::Alarm, &id(alarm)),
+        _ => Target::new(TargetKind::Alarm, &alarm_key(alarm)),
     }
 }
 
@@ -139,7 +139,7 @@ pub fn for_agent(ctx: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     });
     matching
         .flat_map(|alarm| {
-            // The translation would omit the agent's own message.
+            // Use the untranslated text, because the translation would omit the agent's own message.
             let (what, next) = (wrapped(&alarm.what), localised_texts(ctx, alarm).1);
             what.into_iter().chain(wrapped(&next))
         })
@@ -180,7 +180,8 @@ fn follow_up_rows(ctx: &ViewContext<'_>) -> Vec<Row> {
     rows.collect()
 }
 
-/// Console equivalents of next steps that name a CLI command; the server cannot know where an alarm is displayed.
+/// Console wording, by alarm code, for next steps that refer to a CLI command. The server words them for the CLI,
+/// because it cannot know where an alarm is displayed.
 static CONSOLE_NEXT_STEPS: [(&str, &str); 8] = [
     (MESSAGE_PROBLEMS, "press X, then r to retry or d to dismiss"),
     ("SW0612", "check with agent; r sets Ready"),
@@ -271,7 +272,7 @@ fn find_alarm<'a>(ctx: &ViewContext<'a>, alarm_id: &str) -> Option<&'a Alarm> {
         let mut names = alarm.entities.iter();
         alarm.code == code && (entity.is_empty() || names.any(|name| name == entity))
     };
-    let exact = alarms.iter().find(|alarm| id(alarm) == alarm_id);
+    let exact = alarms.iter().find(|alarm| alarm_key(alarm) == alarm_id);
     exact.or_else(|| alarms.iter().find(is_same))
 }
 
@@ -298,7 +299,7 @@ pub fn detail(ctx: &ViewContext<'_>, alarm_id: &str) -> Vec<Line> {
     }
     lines.push(heading(ctx.translate("Action")));
     lines.extend(wrapped(&next));
-    // A translation is per code, so it lacks the specifics.
+    // Translations are generic for each alarm code, so also show the server's more specific text.
     if !next.ends_with(next_step(alarm)) {
         lines.extend(wrapped(next_step(alarm)));
     }
@@ -337,8 +338,8 @@ fn tone(alarm: &Alarm) -> Tone {
     }
 }
 
-/// Identifies an alarm even if its text changes.
-fn id(alarm: &Alarm) -> String {
+/// A stable key that identifies an alarm even if its text changes.
+fn alarm_key(alarm: &Alarm) -> String {
     let about = alarm.entities.first().filter(|_| alarm.count == 1);
     format!("{} {}", alarm.code, about.map_or("", String::as_str))
 }

@@ -34,11 +34,11 @@ pub fn grid(ctx: &ViewContext<'_>, search: &str) -> Grid {
         let name = |is_customer: bool| call.name.as_deref().filter(|_| is_customer);
         let is_outbound = call.direction == "out";
         let cells = vec![
-            started(ctx, &call.started_at),
+            start_time_cell(ctx, &call.started_at),
             text_cell(&party_label(name(!is_outbound), &call.from)),
             text_cell(&party_label(name(is_outbound), &call.to)),
             ctx.agent_cell(call.agent.as_deref()),
-            result(ctx, call),
+            disposition_cell(ctx, call),
             duration_cell(Some(call.talk_ms)),
             optional_text_cell(call.recordings.first().map(|_| "●")),
             duration_cell(call.wait_ms),
@@ -55,7 +55,7 @@ pub fn has_more(ctx: &ViewContext<'_>, search: &str) -> bool {
     page(ctx, search).is_some_and(|page| page.next.is_some())
 }
 
-/// The same calls as rows of the global search.
+/// The matching calls, formatted as rows for the global search.
 pub fn search_rows(ctx: &ViewContext<'_>, search: &str) -> Vec<Row> {
     let calls = page(ctx, search).into_iter().flat_map(|page| &page.records);
     let rows = calls.map(|call| {
@@ -64,20 +64,21 @@ pub fn search_rows(ctx: &ViewContext<'_>, search: &str) -> Vec<Row> {
             text_cell(&party_label(call.name.as_deref(), number)),
             text_cell(ctx.translate("past call")),
             text_cell(number),
-            started(ctx, &call.started_at),
+            start_time_cell(ctx, &call.started_at),
         ];
         row(TargetKind::Cdr, &call.call, cells)
     });
     rows.collect()
 }
 
-/// A local time without year and seconds, which still sorts by the full time.
-pub fn started(ctx: &ViewContext<'_>, time: &str) -> Cell {
+/// A cell with the local time, without the year or seconds. It still sorts by the full timestamp.
+pub fn start_time_cell(ctx: &ViewContext<'_>, time: &str) -> Cell {
     let local = ctx.model.local_time(time);
-    text_cell(local.get(5..16).unwrap_or(&local)).with_sort_key(text::instant_ms(time).map_or(0, i64::unsigned_abs))
+    text_cell(local.get(5..16).unwrap_or(&local))
+        .with_sort_key(text::parse_timestamp_ms(time).map_or(0, i64::unsigned_abs))
 }
 
-fn result(ctx: &ViewContext<'_>, call: &Cdr) -> Cell {
+fn disposition_cell(ctx: &ViewContext<'_>, call: &Cdr) -> Cell {
     let tone = match call.disposition.as_str() {
         "abandoned" => Tone::Warn,
         "failed" | "node_lost" => Tone::Bad,

@@ -62,7 +62,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
         let cells = vec![
             text_cell(&format!("{}{from}", star(call.current_from.as_ref(), !call.is_outbound))),
             text_cell(&format!("{}{to}", star(call.current_to.as_ref(), call.is_outbound))),
-            state(ctx, call),
+            call_state_cell(ctx, call),
             duration_cell(ctx.since(&call.started_at)),
             optional_text_cell(call.queue.as_deref().or(call.menu.as_deref())),
             duration_cell(call.wait_ms),
@@ -137,7 +137,7 @@ pub(super) fn position_cell(call: &Call) -> Cell {
 }
 
 /// The call's state; missing audio takes precedence.
-fn state(ctx: &ViewContext<'_>, call: &Call) -> Cell {
+fn call_state_cell(ctx: &ViewContext<'_>, call: &Call) -> Cell {
     let (from, to) = (&call.audio_quality.no_audio_from, &call.audio_quality.no_audio_to);
     if from.is_empty() && to.is_empty() {
         ctx.state_cell(&call.state).tone(tone(call))

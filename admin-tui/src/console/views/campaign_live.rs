@@ -1,4 +1,4 @@
-//! The live part of a campaign's page: progress, pacing, AMD, delivery, the A/B test and survey answers.
+//! The live statistics on a campaign's detail page: progress, pacing, AMD, delivery, the A/B test and survey answers.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) fn progress(count: u64, total: u64) -> String {
     format!("{} {count}/{total}", bar(count as f64, total as f64))
 }
 
-/// The lines below the campaign's state.
+/// Builds the live statistics, which are shown below the campaign's state.
 pub(super) fn lines(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let results = &campaign.results;
     let mut lines = campaign.blocked_by.as_deref().map(wrapped).unwrap_or_default();
@@ -26,16 +26,16 @@ pub(super) fn lines(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     if let Some(line_limit) = campaign.lines {
         lines.push(ctx.field("lines in use", cell(&progress(campaign.dialling, line_limit))));
     }
-    lines.extend(pacing(ctx, campaign));
-    lines.extend(counts(ctx, ctx.translate("AMD"), &results.amd));
-    lines.extend(counts(ctx, ctx.translate("delivery"), &results.messages));
+    lines.extend(pacing_lines(ctx, campaign));
+    lines.extend(counts_line(ctx, ctx.translate("AMD"), &results.amd));
+    lines.extend(counts_line(ctx, ctx.translate("delivery"), &results.messages));
     if let Some(rate) = results.conversion {
         lines.push(ctx.field("conversion", cell(&format!("{rate}  {}/{}", results.converted, campaign.reached))));
     }
     let sections: Vec<Line> = super::lead_lists::section(ctx, &campaign.name)
         .into_iter()
-        .chain(variants(ctx, results))
-        .chain(survey(ctx, results))
+        .chain(variant_lines(ctx, results))
+        .chain(survey_lines(ctx, results))
         .collect();
     if !sections.is_empty() {
         lines.extend(sections);
@@ -44,7 +44,7 @@ pub(super) fn lines(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     lines
 }
 
-fn pacing(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
+fn pacing_lines(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let Some(dialer) = &campaign.dialer else {
         return Vec::new();
     };
@@ -56,13 +56,13 @@ fn pacing(ctx: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     vec![ctx.field("pacing", cell(&pacing)), ctx.field("abandon rate", cell(&abandoned).tone(tone))]
 }
 
-fn counts(ctx: &ViewContext<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
+fn counts_line(ctx: &ViewContext<'_>, title: &str, counts: &BTreeMap<String, u64>) -> Option<Line> {
     let parts: Vec<String> =
         counts.iter().map(|(name, count)| format!("{count} {}", ctx.scoped_state_label("result", name))).collect();
     (!parts.is_empty()).then(|| field(title, cell(&parts.join(", "))))
 }
 
-fn variants(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
+fn variant_lines(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let mut lines =
         Vec::from_iter(results.variants.first().map(|_| heading(ctx.translate("A/B test, with 95% intervals"))));
     for variant in &results.variants {
@@ -84,9 +84,9 @@ fn variants(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     lines
 }
 
-fn survey(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
+fn survey_lines(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let mut lines = Vec::from_iter(results.questions.first().map(|_| heading(ctx.translate("Survey results"))));
-    lines.extend(counts(ctx, ctx.translate("responses"), &results.responses));
+    lines.extend(counts_line(ctx, ctx.translate("responses"), &results.responses));
     let complete = results.responses.get("complete").copied().unwrap_or(0);
     lines.extend(results.quota.map(|quota| ctx.field("quota", cell(&progress(complete, quota)))));
     for count in &results.answers {
@@ -100,7 +100,7 @@ fn survey(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
 }
 
 /// A task's variables, variant, delivery and answers.
-pub(super) fn response(ctx: &ViewContext<'_>, task: &Task) -> Vec<Line> {
+pub(super) fn response_lines(ctx: &ViewContext<'_>, task: &Task) -> Vec<Line> {
     let response = &task.response;
     let status = |state: &Option<String>| state.as_deref().map(|state| ctx.scoped_state_label("result", state));
     let details = [

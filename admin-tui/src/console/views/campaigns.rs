@@ -34,7 +34,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     let rows = ctx.model.campaigns.iter().map(|campaign| {
         let cells = vec![
             cell(title(campaign)),
-            state(ctx, campaign),
+            campaign_state_cell(ctx, campaign),
             number_cell(campaign.open),
             number_cell(campaign.reached),
             number_cell(campaign.done),
@@ -70,9 +70,9 @@ fn calls_today_cell(campaign: &Campaign) -> Cell {
 }
 
 /// Whether the campaign is dialling, and if not, why.
-fn state(ctx: &ViewContext<'_>, campaign: &Campaign) -> Cell {
+fn campaign_state_cell(ctx: &ViewContext<'_>, campaign: &Campaign) -> Cell {
     let is_below_limit = campaign.calls_per_day.is_none_or(|max| campaign.calls_today < max);
-    let state_cell = |state_cell: &str| cell(&ctx.scoped_state_label("campaign", state_cell));
+    let state_cell = |text: &str| cell(&ctx.scoped_state_label("campaign", text));
     match (campaign.state.as_str(), campaign.wait_reason.as_deref()) {
         ("calling", _) if campaign.open == 0 => cell(ctx.translate("list exhausted")).tone(Tone::Dim),
         ("calling", _) if campaign.blocked_by.is_some() => cell(ctx.translate("held back")).tone(Tone::Warn),
@@ -108,7 +108,7 @@ pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
     };
     let mut lines = vec![heading(title(campaign))];
     lines.extend(alarm_lines(ctx, CAMPAIGN_IDLE, name));
-    lines.push(ctx.field("state", self::state(ctx, campaign)));
+    lines.push(ctx.field("state", self::campaign_state_cell(ctx, campaign)));
     lines.extend(campaign_live::lines(ctx, campaign));
     lines.push(count_line(ctx.translate("due"), "due", campaign.due));
     if campaign.scheduled > 0 {
@@ -210,7 +210,7 @@ pub fn name(model: &Model, name: &str) -> Option<String> {
 }
 
 /// The tasks of a campaign in one state.
-pub fn tasks(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
+pub fn task_list_detail(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (state, campaign) = target.id.split_once(' ').unwrap_or_default();
     let campaign = name(ctx.model, campaign).unwrap_or_else(|| campaign.to_owned());
     let state = ctx.scoped_state_label("task", state);
@@ -220,7 +220,7 @@ pub fn tasks(ctx: &ViewContext<'_>, target: &Target) -> Vec<Line> {
 }
 
 /// A task with its call attempts.
-pub fn task(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+pub fn task_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(task) = ctx.model.task.as_deref().filter(|task| task.id == id) else {
         return Vec::new();
     };
@@ -239,7 +239,7 @@ pub fn task(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         ctx.field("not before", ctx.time_cell(&task.due_at)),
         ctx.field("scheduled by", ctx.agent_cell(task.agent.as_deref())),
     ];
-    lines.extend(campaign_live::response(ctx, task));
+    lines.extend(campaign_live::response_lines(ctx, task));
     lines.extend(ctx.link(english("case"), TargetKind::Case, task.case.as_deref()));
     for (title, content) in [
         (ctx.translate("Reason"), &task.reason),
@@ -273,7 +273,7 @@ fn attempt_line(ctx: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
 }
 
 /// The customers matched by a campaign's rule: who would be called, and why.
-pub fn dry_run(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
+pub fn dry_run_detail(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     let progress = &ctx.model.dry_run;
     if progress.campaign != campaign {
         return Vec::new();

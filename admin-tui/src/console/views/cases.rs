@@ -44,7 +44,7 @@ pub fn grid(ctx: &ViewContext<'_>, filter: &str) -> Grid {
             cell(&customer_label(case)),
             cell(&case.title),
             deadline_cell(ctx, case),
-            owner(ctx, case),
+            owner_cell(ctx, case),
             optional_text_cell(case.step.as_deref()),
             formatted_cell(ctx.since(&case.opened_at), |ms| ctx.format_duration(ms)),
             optional_text_cell(text::non_empty(&case.subject)),
@@ -98,11 +98,11 @@ fn deadline_cell(ctx: &ViewContext<'_>, case: &Case) -> Cell {
         Some(remaining_ms) if remaining_ms < SOON_MS => Tone::Warn,
         Some(_) => Tone::Plain,
     };
-    let sort_key = text::instant_ms(time).and_then(|ms| u64::try_from(ms).ok());
+    let sort_key = text::parse_timestamp_ms(time).and_then(|ms| u64::try_from(ms).ok());
     cell(&label).tone(tone).with_sort_key(sort_key.unwrap_or(0))
 }
 
-fn owner(ctx: &ViewContext<'_>, case: &Case) -> Cell {
+fn owner_cell(ctx: &ViewContext<'_>, case: &Case) -> Cell {
     match &case.owner {
         Some(owner) => cell(&owner_label(ctx.model, ctx.translations, owner)),
         None => cell(ctx.translate("unassigned")).tone(Tone::Warn),
@@ -126,8 +126,8 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
     Some(format!("{} ({})", customer_label(case), case.title))
 }
 
-/// Open, closed, or waiting on someone other than the owner.
-fn state(ctx: &ViewContext<'_>, case: &Case) -> Cell {
+/// The case's state: open, closed, or waiting on someone other than its owner.
+fn case_state_cell(ctx: &ViewContext<'_>, case: &Case) -> Cell {
     let tone = match case.state.as_str() {
         "closed" => Tone::Dim,
         "waiting" => Tone::Warn,
@@ -138,7 +138,7 @@ fn state(ctx: &ViewContext<'_>, case: &Case) -> Cell {
 
 /// A one-line summary that links to the case.
 pub fn line(ctx: &ViewContext<'_>, case: &Case) -> Line {
-    let date = if case.state == "closed" { state(ctx, case) } else { deadline_cell(ctx, case) };
+    let date = if case.state == "closed" { case_state_cell(ctx, case) } else { deadline_cell(ctx, case) };
     let (kind, deadline) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
     let line = format!("{kind} {} {}", text::fit(deadline, 14), case.subject);
     styled(cell(line.trim_end()).tone(date.tone)).with_target(TargetKind::Case, &case.id)
@@ -161,11 +161,11 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     });
     lines.extend([
         ctx.field("number", optional_text_cell(case.call_back_to.as_deref())),
-        ctx.field("state", state(ctx, case)),
+        ctx.field("state", case_state_cell(ctx, case)),
         ctx.field("next deadline", deadline_cell(ctx, case)),
         ctx.field("due date", time_cell(&case.due_at)),
         ctx.field("callback due", time_cell(&case.call_back_at)),
-        ctx.field("assigned to", owner(ctx, case)),
+        ctx.field("assigned to", owner_cell(ctx, case)),
         ctx.field("step", optional_text_cell(case.step.as_deref())),
         ctx.field("step due", time_cell(&case.step_due_at)),
         ctx.field("opened", ctx.time_cell(&case.opened_at)),
@@ -173,7 +173,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     if case.reopened > 0 {
         lines.push(ctx.field("reopened", number_cell(case.reopened)));
     }
-    lines.extend(fields(ctx, case));
+    lines.extend(custom_field_lines(ctx, case));
     lines.push(heading(ctx.translate("Notes")));
     for note in case.notes.iter().rev() {
         let by = note.by.as_deref().unwrap_or("-");
@@ -191,7 +191,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
 }
 
 /// A case's fields, with their configured titles.
-fn fields(ctx: &ViewContext<'_>, case: &Case) -> Vec<Line> {
+fn custom_field_lines(ctx: &ViewContext<'_>, case: &Case) -> Vec<Line> {
     let mut kinds = ctx.model.case_kinds.iter();
     let kind = kinds.find(|kind| kind.name == case.kind);
     let title = |name: &String| {

@@ -55,7 +55,7 @@ pub fn recordings(ctx: &ViewContext<'_>) -> Grid {
         let score = recording.review.as_ref();
         let score = score.map(|review| format!("{} {}", review.score, review.text));
         let cells = vec![
-            super::call_history::started(ctx, &recording.began_at),
+            super::call_history::start_time_cell(ctx, &recording.began_at),
             cell(&party_label(recording.name.as_deref(), &recording.from)),
             duration_cell(recording.length_ms),
             cell(&agents.join(", ")),
@@ -76,7 +76,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         return Vec::new();
     };
     let mut lines = vec![heading(&name(ctx.model, id).unwrap_or_default())];
-    // The write-back list has no room for the full reason.
+    // Show the full reason for a failed write-back here, because the list has no room for it.
     let pending = ctx.model.write_backs.iter().find(|write_back| write_back.call == id);
     let reason = pending.map(|write_back| alarm_lines(ctx, WRITE_BACK_FAILING, &write_back.crm));
     lines.extend(reason.into_iter().flatten());

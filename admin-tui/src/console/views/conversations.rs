@@ -79,7 +79,7 @@ pub fn channel_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         .into_iter()
         .filter(|conversation| conversation.channel == channel && conversation.queue == queue);
     let lines = matching.map(|conversation| {
-        plain(&format!("{} {}", text::fit(&party(conversation), 24), state(ctx, conversation).text))
+        plain(&format!("{} {}", text::fit(&party(conversation), 24), conversation_state_cell(ctx, conversation).text))
             .with_target(TargetKind::Conversation, &conversation.id)
     });
     std::iter::once(heading(id)).chain(lines).collect()
@@ -94,7 +94,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
             text_cell(&party(conversation)),
             text_cell(&conversation.queue),
             duration_cell(unanswered_ms(ctx, conversation)),
-            state(ctx, conversation),
+            conversation_state_cell(ctx, conversation),
             text_cell(&conversation.subject),
         ];
         row(TargetKind::Conversation, &conversation.id, cells).with_alias(Some(conversation.address.as_str()))
@@ -128,7 +128,7 @@ fn problem_row(ctx: &ViewContext<'_>, problem: &MessageProblem) -> Row {
         text_cell(&problem.address),
         optional_text_cell(None),
         duration_cell(ctx.since(&problem.at)),
-        status(ctx, &problem.status),
+        message_status_cell(ctx, &problem.status),
         optional_text_cell(problem.error.as_deref()),
     ];
     row(TargetKind::MessageProblem, &format!("{}.{}", problem.interaction, problem.seq), cells).urgent(true)
@@ -150,7 +150,7 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 }
 
 /// The assigned agent, or the wait reason.
-fn state(ctx: &ViewContext<'_>, conversation: &Conversation) -> Cell {
+fn conversation_state_cell(ctx: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     let agent = conversation.agent.as_ref().or(conversation.owner.as_ref());
     let agent = agent.map(|id| short_name(ctx.model, id)).unwrap_or_else(|| "-".to_owned());
     let until = conversation.snoozed_until.as_deref().map(|at| ctx.model.local_time(at)).unwrap_or_default();
@@ -177,7 +177,7 @@ fn state(ctx: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     text_cell(reason).tone(Tone::Warn)
 }
 
-fn status(ctx: &ViewContext<'_>, status: &str) -> Cell {
+fn message_status_cell(ctx: &ViewContext<'_>, status: &str) -> Cell {
     let (text, tone) = match status {
         "set_aside" => (ctx.translate("set aside"), Tone::Bad),
         "failed" => (ctx.translate("not delivered"), Tone::Bad),
@@ -201,7 +201,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         heading(&format!("{}  {}", party(conversation), conversation.subject)),
         plain(&format!("{}  {}", conversation.account, conversation.id)),
         ctx.field("address", text_cell(&conversation.address)),
-        ctx.field("state", state(ctx, conversation)),
+        ctx.field("state", conversation_state_cell(ctx, conversation)),
         ctx.field("queue", text_cell(&conversation.queue)),
     ];
     lines.extend(conversation.claimed.iter().map(|claimed| ctx.field("unverified", text_cell(claimed))));
@@ -225,7 +225,7 @@ fn message_lines(ctx: &ViewContext<'_>, message: &ConversationMessage) -> Vec<Li
         "note" => ctx.translate("note"),
         _ => ctx.translate("automatic"),
     };
-    let (status, at) = (status(ctx, &message.status), ctx.model.local_time(&message.at));
+    let (status, at) = (message_status_cell(ctx, &message.status), ctx.model.local_time(&message.at));
     let author = message.author.as_deref().unwrap_or_default();
     let mut header =
         styled(text_cell(&format!("#{} {at} {sender} {author}  {}", message.seq, status.text)).tone(status.tone));

@@ -111,7 +111,7 @@ pub fn stage_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         }
         "valued" => {
             let values = segments.values.iter();
-            lines.extend(values.flat_map(|value| self::value(ctx, value)));
+            lines.extend(values.flat_map(|value| self::customer_value_lines(ctx, value)));
         }
         "with_offer" => lines.extend(offer_result_lines(ctx, counts.accepted, counts.declined)),
         _ => lines.extend(segmentation_line(ctx)),
@@ -125,7 +125,7 @@ fn field_count_line(count: &MissingCount) -> Line {
     count_line(title, count.customers)
 }
 
-/// The count comes first because the title may be long.
+/// A line with a customer count and its title. The count comes first, because the title may be long.
 fn count_line(title: &str, customers: u64) -> Line {
     let count = text::fit_right(&customers.to_string(), 10);
     plain(&format!("{count}  {title}"))
@@ -144,7 +144,7 @@ fn offer_result_lines(ctx: &ViewContext<'_>, accepted: u64, declined: u64) -> [L
     [ctx.field("offer accepted", number_cell(accepted)), ctx.field("offer declined", number_cell(declined))]
 }
 
-fn value(ctx: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
+fn customer_value_lines(ctx: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
     let mut lines = vec![heading(text::non_empty(&value.title).unwrap_or(&value.name))];
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {

@@ -11,7 +11,7 @@ use crate::console::grid::{Tone, number_cell, text_cell as cell};
 use crate::console::target::TargetKind;
 use crate::text::{fit, sanitise};
 
-/// The lists in dialling order and their summed results, for the campaign's page.
+/// The lead list section of a campaign's detail page: the lists in dialling order, then their combined results.
 pub(super) fn section(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     let mut lists: Vec<&LeadList> = ctx.model.lead_lists.iter().filter(|list| list.campaign == campaign).collect();
     if lists.is_empty() {
@@ -28,11 +28,11 @@ pub(super) fn section(ctx: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
                 .with_target(TargetKind::LeadList, &format!("{campaign}/{}", list.name)),
         );
     }
-    lines.extend(results(ctx, &lists));
+    lines.extend(result_lines(ctx, &lists));
     lines
 }
 
-/// The page of one list.
+/// The detail page of one lead list.
 pub(super) fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(list) = ctx.model.lead_list(id) else {
         return Vec::new();
@@ -48,13 +48,13 @@ pub(super) fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         ctx.field("reached", number_cell(list.reached)),
         ctx.field("converted", number_cell(list.converted)),
     ];
-    lines.extend(results(ctx, &[list]));
+    lines.extend(result_lines(ctx, &[list]));
     lines.push(heading(ctx.translate("Columns")));
     lines.extend(wrapped(&list.columns.join(", ")));
     lines
 }
 
-fn results(ctx: &ViewContext<'_>, lists: &[&LeadList]) -> Vec<Line> {
+fn result_lines(ctx: &ViewContext<'_>, lists: &[&LeadList]) -> Vec<Line> {
     let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
     for (result, count) in lists.iter().flat_map(|list| &list.results) {
         *sums.entry(result.as_str()).or_default() += count;

@@ -29,7 +29,7 @@ use std::collections::HashMap;
 use std::fmt::Display;
 use std::time::Instant;
 
-pub use self::alarms::{has_call_alarms, problem_count, unacknowledged};
+pub use self::alarms::{find_unacknowledged, has_call_alarms, problem_count};
 pub use self::cases::owner_label;
 pub use self::nodes::gauges;
 use super::grid::{Cell, Grid, Row, Tone, optional_text_cell, text_cell as cell};
@@ -60,7 +60,7 @@ impl ViewContext<'_> {
         field(self.translate(label), value)
     }
 
-    /// A field that shows an id and opens its target; none without an id.
+    /// A field that shows an ID and links to its target; `None` if there is no ID.
     fn link(&self, label: &str, kind: TargetKind, id: Option<&str>) -> Option<Line> {
         id.map(|id| self.field(label, cell(id)).with_target(kind, id))
     }
@@ -322,7 +322,8 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         TargetKind::Task => Some(Topic::Task),
         TargetKind::DryRun => Some(Topic::DryRun),
         TargetKind::FunnelStage | TargetKind::Segment => Some(Topic::Funnel),
-        // These come from lists that are already loaded, or detect their removal in another way.
+        // These kinds have no topic of their own: they use lists that are already loaded, or detect a deleted target in
+        // another way.
         TargetKind::Alarm
         | TargetKind::Queue
         | TargetKind::Agent
@@ -351,7 +352,8 @@ pub fn detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         return lines;
     }
     let is_loading = main_topic(target.kind).is_some_and(|topic| {
-        // For a single object that no longer exists, the server returns an error.
+        // If a single object no longer exists, the server returns an error, so missing data here means that it is still
+        // loading.
         Topic::TARGET_SCOPED.contains(&topic) || ctx.model.scheduler.age(topic, ctx.now).is_none()
     });
     if is_loading {
@@ -389,15 +391,15 @@ fn cached_detail(target: &Target, ctx: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Case => cases::detail(ctx, id),
         TargetKind::Campaign => campaigns::detail(ctx, id),
         TargetKind::LeadList => lead_lists::detail(ctx, id),
-        TargetKind::Tasks => campaigns::tasks(ctx, target),
-        TargetKind::Task => campaigns::task(ctx, id),
-        TargetKind::DryRun => campaigns::dry_run(ctx, id),
+        TargetKind::Tasks => campaigns::task_list_detail(ctx, target),
+        TargetKind::Task => campaigns::task_detail(ctx, id),
+        TargetKind::DryRun => campaigns::dry_run_detail(ctx, id),
         TargetKind::FunnelStage => funnel::stage_detail(ctx, id),
         TargetKind::Segment => funnel::segment_detail(ctx, id),
         TargetKind::Document => resource::document(ctx),
         TargetKind::Mailbox => mailboxes::detail(ctx, id),
         TargetKind::Message => mailboxes::voicemail_detail(ctx, id),
-        TargetKind::Phone => phones_and_hours::phone(ctx, id),
+        TargetKind::Phone => phones_and_hours::phone_detail(ctx, id),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(ctx, id),
         TargetKind::Channel => conversations::channel_detail(ctx, id),
         TargetKind::Resource => resource::detail(ctx, id).unwrap_or_default(),

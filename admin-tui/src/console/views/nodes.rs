@@ -10,11 +10,11 @@ use crate::console::grid::{
 use crate::console::target::TargetKind;
 use crate::limits;
 
-/// The loss that fills its gauge; it is audible with G.711.
+/// RTP loss at which the gauge reads 100%. This much loss is audible with G.711.
 const LOSS_FULL_PERMILLE: u64 = 20;
-/// The commit latency that fills its gauge. Answering a call takes several commits in sequence.
+/// Commit latency at which the gauge reads 100%. Answering a call takes several commits in sequence.
 const COMMIT_FULL_MS: u64 = 100;
-/// The round-trip time that fills its gauge. A follower's commit takes two round trips.
+/// Round-trip time at which the gauge reads 100%. A commit from a follower takes two round trips.
 const RTT_FULL_MS: u64 = COMMIT_FULL_MS / 2;
 
 /// Columns of the list. The last is shown only in a cluster with zones.
@@ -41,7 +41,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
             ctx.state_cell(&node.role),
             optional_number_cell(node.term),
             optional_number_cell(node.applied),
-            lag(node.lag),
+            lag_cell(node.lag),
             number_cell(node.calls),
             optional_text_cell(node.version.as_deref().map(short_version)),
             text_cell(&node.service_addresses.join(" ")),
@@ -52,7 +52,8 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     Grid::new(columns, rows.collect(), ctx.translations)
 }
 
-/// A release's number, or a development build's fingerprint. The details have the full version.
+/// Shortens a version to the release number, or to the fingerprint for a development build. The detail page shows the
+/// full version.
 fn short_version(version: &str) -> &str {
     let build = version.split_once('+').map(|(_, build)| build);
     build.and_then(|build| build.split_once('.')).map_or(version, |(_, fingerprint)| fingerprint)
@@ -79,7 +80,7 @@ impl Gauge {
     }
 }
 
-/// A node's gauges. A small screen drops them from the end.
+/// A node's gauges. On a small screen, the last ones are omitted.
 pub fn gauges(ctx: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
     let latency = |us: Option<u64>, full_ms: u64| us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)));
@@ -106,7 +107,7 @@ pub fn gauges(ctx: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     })
 }
 
-/// The fraction in use, and its reading.
+/// The permille in use, and a label such as `3.0/4.0 GiB`.
 fn byte_usage(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
     let ratio = used?.saturating_mul(1_000).checked_div(total?)?;
     let [used, total] = [used?, total?].map(|bytes| bytes as f64 / f64::from(1_u32 << 30));
@@ -123,7 +124,7 @@ fn tone(state: &str) -> Tone {
     }
 }
 
-fn lag(entries: Option<u64>) -> Cell {
+fn lag_cell(entries: Option<u64>) -> Cell {
     let is_lagging = entries.is_some_and(|entries| entries > limits::LAG_MAX);
     optional_number_cell(entries).tone(Tone::Warn.when(is_lagging))
 }
@@ -140,7 +141,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
         ctx.field("address", text_cell(&node.address)),
         ctx.field("term", optional_number_cell(node.term)),
         ctx.field("applied", optional_number_cell(node.applied)),
-        ctx.field("lag", lag(node.lag)),
+        ctx.field("lag", lag_cell(node.lag)),
         ctx.field("calls", number_cell(node.calls)),
         ctx.field("version", optional_text_cell(node.version.as_deref())),
         ctx.field("state hash", optional_text_cell(node.state_hash.as_deref())),

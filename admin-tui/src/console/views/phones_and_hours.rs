@@ -28,7 +28,7 @@ pub fn phones(ctx: &ViewContext<'_>) -> Grid {
     Grid::new(&PHONES, rows.collect(), ctx.translations)
 }
 
-pub fn phone(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
+pub fn phone_detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(phone) = ctx.model.phones.iter().find(|phone| row_id(phone) == id) else {
         return Vec::new();
     };
@@ -55,7 +55,7 @@ pub fn hours(ctx: &ViewContext<'_>) -> Grid {
         };
         let cells = vec![
             text_cell(&hours.name),
-            text_cell(ctx.translate(state(hours))).tone(tone),
+            text_cell(ctx.translate(state_label(hours))).tone(tone),
             ctx.optional_time_cell(hours.next_change_at.as_deref()),
             text_cell(&hours.numbers.join(" ")),
         ];
@@ -64,8 +64,8 @@ pub fn hours(ctx: &ViewContext<'_>) -> Grid {
     Grid::new(&HOURS, rows.collect(), ctx.translations)
 }
 
-/// Uses distinct keys, because "open" as a state and as a verb translate differently.
-fn state(hours: &Hours) -> &'static str {
+/// The state's English label. It avoids the bare word "open", which translates differently as a state and as a verb.
+fn state_label(hours: &Hours) -> &'static str {
     if hours.state == "open" { english("open now") } else { english("closed now") }
 }
 
@@ -76,7 +76,7 @@ pub fn hours_detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let time_cell = |time: &Option<Timestamp>| ctx.optional_time_cell(time.as_deref());
     vec![
         heading(name),
-        ctx.field("state", text_cell(ctx.translate(state(hours)))),
+        ctx.field("state", text_cell(ctx.translate(state_label(hours)))),
         ctx.field("next change", time_cell(&hours.next_change_at)),
         ctx.field("override until", time_cell(&hours.overridden_until_at)),
         ctx.field("time zone", text_cell(&hours.timezone)),

@@ -25,8 +25,8 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
             text_cell(&format!("{:.16}", ctx.model.local_time(&review.started_at))),
             text_cell(&agent_label(review.agent_name.as_deref(), &review.agent)),
             optional_text_cell(review.queue.as_deref()),
-            state(ctx, review),
-            score(review),
+            review_state_cell(ctx, review),
+            score_cell(review),
             text_cell(&review.origins.join(" ")),
         ];
         row(TargetKind::Review, &review.id, cells)
@@ -34,12 +34,12 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows.collect(), ctx.translations)
 }
 
-fn state(ctx: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
+fn review_state_cell(ctx: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
     let tone = Tone::Warn.when(review.state == "disputed");
     text_cell(&ctx.scoped_state_label("review", &review.state)).tone(tone)
 }
 
-fn score(review: &ReviewSummary) -> Cell {
+fn score_cell(review: &ReviewSummary) -> Cell {
     let Some(permille) = review.score_permille else {
         return optional_text_cell(None);
     };
@@ -56,8 +56,8 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let contact = ctx.field("interaction", text_cell(&summary.contact));
     let mut lines = vec![
         heading(&agent_label(summary.agent_name.as_deref(), &summary.agent)),
-        ctx.field("state", state(ctx, summary)),
-        ctx.field("score", score(summary)),
+        ctx.field("state", review_state_cell(ctx, summary)),
+        ctx.field("score", score_cell(summary)),
         match summary.contact.split_once('_') {
             Some(("call", _)) => contact.with_target(TargetKind::Cdr, &summary.contact),
             Some(("int", _)) => contact.with_target(TargetKind::Conversation, &summary.contact),

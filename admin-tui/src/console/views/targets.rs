@@ -1,4 +1,4 @@
-//! Targets and IVR canaries. Each row opens the calls that counted against it.
+//! KPI targets and IVR canaries. Opening a row lists the calls that missed the target.
 
 use strowger_api::{Canary, CanaryResult, KpiTarget};
 
@@ -24,7 +24,7 @@ pub static COLUMNS: [Column; 7] = [
     left("OWNER", 10),
 ];
 
-/// Targets, breached ones first, each followed by the canaries that it guards.
+/// KPI targets, breached ones first, each followed by the canaries that are measured against it.
 pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     let (targets, canaries) = &ctx.model.targets;
     let mut targets: Vec<&KpiTarget> = targets.iter().collect();
@@ -34,7 +34,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
         let bound = if target.metric == "abandonment" { '≤' } else { '≥' };
         let cells = vec![
             text_cell(&target.name),
-            state(ctx, &target.state),
+            target_state_cell(ctx, &target.state),
             text_cell(&format!("{bound}{}", text::format_percent(target.goal_permille))),
             percent_cell(target.value_permille),
             percent_cell(target.today_permille),
@@ -53,7 +53,7 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
 fn canary_row(ctx: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) -> Row {
     let cells = vec![
         text_cell(&format!("└ {}", ctx.format("canary {name}", &[("name", &canary.name)]))),
-        state(ctx, if canary.reason.is_some() { &canary.state } else { &result.state }),
+        target_state_cell(ctx, if canary.reason.is_some() { &canary.state } else { &result.state }),
         text_cell(""),
         percent_cell(result.candidate_permille),
         text_cell(""),
@@ -67,7 +67,7 @@ fn percent_cell(permille: Option<u64>) -> Cell {
     optional_text_cell(permille.map(text::format_percent).as_deref())
 }
 
-fn state(ctx: &ViewContext<'_>, state: &str) -> Cell {
+fn target_state_cell(ctx: &ViewContext<'_>, state: &str) -> Cell {
     match state {
         "met" => text_cell(ctx.translate("met")),
         "breached" => text_cell(ctx.translate("breached")).tone(Tone::Bad),

@@ -23,8 +23,8 @@ pub fn grid(ctx: &ViewContext<'_>) -> Grid {
     let rows = trunks.into_iter().map(|trunk| {
         let cells = vec![
             text_cell(&trunk.name),
-            state(ctx, trunk),
-            calls(trunk),
+            trunk_state_cell(ctx, trunk),
+            active_calls_cell(trunk),
             number_cell(trunk.channels),
             number_cell(trunk.peak),
             number_cell(trunk.refused),
@@ -41,8 +41,8 @@ pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
     };
     let mut lines = vec![
         heading(name),
-        ctx.field("state", state(ctx, trunk)),
-        ctx.field("calls", calls(trunk)),
+        ctx.field("state", trunk_state_cell(ctx, trunk)),
+        ctx.field("calls", active_calls_cell(trunk)),
         ctx.field("channels", number_cell(trunk.channels)),
         ctx.field("peak", number_cell(trunk.peak)),
         ctx.field("peak at", ctx.optional_time_cell(trunk.peak_at.as_deref())),
@@ -62,7 +62,7 @@ pub fn detail(ctx: &ViewContext<'_>, name: &str) -> Vec<Line> {
     lines
 }
 
-fn state(ctx: &ViewContext<'_>, trunk: &Trunk) -> Cell {
+fn trunk_state_cell(ctx: &ViewContext<'_>, trunk: &Trunk) -> Cell {
     if trunk.disabled {
         return text_cell(ctx.translate("disabled")).tone(Tone::Warn);
     }
@@ -75,7 +75,7 @@ fn state(ctx: &ViewContext<'_>, trunk: &Trunk) -> Cell {
 }
 
 /// Active calls, highlighted when all channels are in use.
-fn calls(trunk: &Trunk) -> Cell {
+fn active_calls_cell(trunk: &Trunk) -> Cell {
     let is_full = trunk.in_use >= trunk.channels;
     number_cell(trunk.in_use).tone(Tone::Warn.when(is_full))
 }

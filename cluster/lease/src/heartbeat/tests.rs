@@ -148,7 +148,7 @@ fn suspended_process_is_reported_after_500_ms() {
 }
 
 #[test]
-fn prewarm_precedes_a_report_but_ignores_short_pauses() {
+fn nearly_silent_precedes_report_but_ignores_short_pauses() {
     let is_nearly_silent = |nodes: &Nodes| nodes.tracker(2).is_nearly_silent(1, at(nodes.now));
     for is_host_down in [true, false] {
         let mut nodes = Nodes::new(3);

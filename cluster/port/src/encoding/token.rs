@@ -27,7 +27,7 @@ pub(super) fn next<'de>(input: &mut &'de [u8]) -> Result<Token<'de>, EncodingErr
         0xa0..=0xbf => string(take(input, (marker & 0x1f).into())?),
         0xc0 => Token::Nil,
         0xc2 | 0xc3 => Token::Bool(marker == 0xc3),
-        0xc4..=0xc6 => Token::Bin(prefixed(input, 1 << (marker - 0xc4))?),
+        0xc4..=0xc6 => Token::Bin(take_length_prefixed(input, 1 << (marker - 0xc4))?),
         0xca => Token::F32(f32::from_be_bytes(array(input)?)),
         0xcb => Token::F64(f64::from_be_bytes(array(input)?)),
         0xcc => Token::Unsigned(u8::from_be_bytes(array(input)?).into()),
@@ -38,7 +38,7 @@ pub(super) fn next<'de>(input: &mut &'de [u8]) -> Result<Token<'de>, EncodingErr
         0xd1 => Token::Signed(i16::from_be_bytes(array(input)?).into()),
         0xd2 => Token::Signed(i32::from_be_bytes(array(input)?).into()),
         0xd3 => Token::Signed(i64::from_be_bytes(array(input)?)),
-        0xd9..=0xdb => string(prefixed(input, 1 << (marker - 0xd9))?),
+        0xd9..=0xdb => string(take_length_prefixed(input, 1 << (marker - 0xd9))?),
         0xdc | 0xdd => Token::Array(length(input, 2 << (marker - 0xdc))?),
         0xde | 0xdf => Token::Map(length(input, 2 << (marker - 0xde))?),
         0xe0..=0xff => Token::Signed(marker.cast_signed().into()),
@@ -62,24 +62,24 @@ fn length(input: &mut &[u8], width: usize) -> Result<usize, EncodingError> {
     Ok(bytes.fold(0, |length, byte| length << 8 | usize::from(*byte)))
 }
 
-fn prefixed<'de>(input: &mut &'de [u8], width: usize) -> Result<&'de [u8], EncodingError> {
+fn take_length_prefixed<'de>(input: &mut &'de [u8], width: usize) -> Result<&'de [u8], EncodingError> {
     let length = length(input, width)?;
     take(input, length)
 }
 
 fn take<'de>(input: &mut &'de [u8], count: usize) -> Result<&'de [u8], EncodingError> {
-    let (taken, rest) = input.split_at_checked(count).ok_or_else(truncated)?;
+    let (taken, rest) = input.split_at_checked(count).ok_or_else(truncated_error)?;
     *input = rest;
     Ok(taken)
 }
 
 fn array<const N: usize>(input: &mut &[u8]) -> Result<[u8; N], EncodingError> {
-    let (taken, rest) = input.split_first_chunk().ok_or_else(truncated)?;
+    let (taken, rest) = input.split_first_chunk().ok_or_else(truncated_error)?;
     *input = rest;
     Ok(*taken)
 }
 
 #[cold]
-fn truncated() -> EncodingError {
+fn truncated_error() -> EncodingError {
     EncodingError::new(format_args!("the record is truncated"))
 }

@@ -1,8 +1,9 @@
 //! Finds the calls, chats and agent states that were in progress at an instant.
 //!
-//! An index on the start alone cannot bound that search, since a state may last for weeks. The column `_period`
-//! therefore sorts rows by the bit length of their duration, and then by their start. A row of class `n` that covers an
-//! instant began less than 2ⁿ ms before it, so one short range scan per class finds all, whatever the size of the history.
+//! An index on the start time alone cannot bound that search, since a state may last for weeks. The column `_period`
+//! therefore orders rows by duration class (the bit length of the duration in ms), and then by start time. A row of
+//! class `n` that covers an instant began less than 2ⁿ ms before it, so one short range scan per class finds every
+//! match, however large the history.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub struct RowsInProgress {
 }
 
 impl Analytics {
-    /// The rows that cover an instant, unscoped. Blocks.
+    /// The rows that were in progress at an instant, without any access filtering. Blocks.
     pub fn in_progress_at(&self, at: TimeMs) -> Result<RowsInProgress, ReportingDbError> {
         let snapshot = self.snapshot(CATCH_UP);
         let is_complete = snapshot.is_some();
@@ -60,15 +61,15 @@ fn key_ranges(at: TimeMs) -> impl Iterator<Item = RangeInclusive<i64>> {
 fn find_all(db: &Connection, at: TimeMs, is_complete: bool) -> rusqlite::Result<RowsInProgress> {
     let first = "SELECT substr(_source, 2) FROM agent_states ORDER BY started_at LIMIT 1";
     Ok(RowsInProgress {
-        calls: covering(db, "calls", at)?,
-        chats: covering(db, "conversations", at)?,
-        agent_states: covering(db, "agent_states", at)?,
+        calls: keys_in_progress_at(db, "calls", at)?,
+        chats: keys_in_progress_at(db, "conversations", at)?,
+        agent_states: keys_in_progress_at(db, "agent_states", at)?,
         first_agent_state: db.query_row(first, (), |row| row.get(0)).optional()?,
         is_complete,
     })
 }
 
-fn covering(db: &Connection, table: &str, at: TimeMs) -> rusqlite::Result<Vec<Vec<u8>>> {
+fn keys_in_progress_at(db: &Connection, table: &str, at: TimeMs) -> rusqlite::Result<Vec<Vec<u8>>> {
     let mut select = db.prepare(&format!(
         "SELECT substr(_source, 2) FROM {table} INDEXED BY {table}_by__period
          WHERE _period >= ? AND _period <= ? AND ended_at > ?"
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn period_is_scanned_for_at_most_twice_its_duration() {
+    fn row_is_a_candidate_for_at_most_twice_its_duration() {
         let from = TimeMs(1_800_000_000_000);
         for ms in (1..36).flat_map(|bits| [(1_u64 << bits) - 1, 1 << bits, (1 << bits) + 1]) {
             let key = period_key(from, from.plus(ms));

@@ -1,4 +1,5 @@
-//! One run: a discrete-event loop around the state machine. Only live calls and running totals are kept.
+//! The simulation engine: a discrete-event loop that drives the real state machine through one run. Only live calls and
+//! running totals are kept in memory.
 
 mod breaks;
 mod campaigns;
@@ -32,7 +33,7 @@ use crate::scenario::{Centre, Rehearsal, Scenario};
 use crate::time::DAY;
 use crate::traffic::{Caller, KeyedRng, exponential};
 
-/// Business hours are computed 15 days ahead.
+/// How often business hours are recomputed. Each computation covers the next 15 days.
 const HOURS_REFRESH_MS: u64 = 7 * DAY;
 /// A run ends this long after its last arrival, even if calls remain.
 const DRAIN_MS: u64 = 3 * DAY;
@@ -85,9 +86,9 @@ pub struct Engine<'r> {
     live: BTreeMap<CallId, LiveCall<'r>>,
     /// Callers waiting for a callback, keyed by their original call.
     callbacks: BTreeMap<CallId, Party<'r>>,
-    /// Calls whose parties have yet to react to a change.
+    /// Changed calls whose simulated parties have not reacted yet.
     changed: Vec<CallId>,
-    /// Has one entry per active failure, so a component may repeat.
+    /// The failed components, with one entry per active failure, so a component may appear more than once.
     down: Vec<&'r Component>,
     rng: KeyedRng,
     /// Present only with campaigns or chats.
@@ -293,7 +294,7 @@ impl<'r> Engine<'r> {
         }
         if !is_redial {
             self.run.count(Outcome::Blocked);
-            self.run.lost[totals::interval(&rehearsal.intervals, self.now)] += 1;
+            self.run.lost[totals::interval_index(&rehearsal.intervals, self.now)] += 1;
         }
         self.plan_redial(attempt, caller);
     }
@@ -337,7 +338,7 @@ impl<'r> Engine<'r> {
         };
         self.changed.extend(result.calls);
         for (((_, subject), interval), counters) in &result.intervals {
-            self.run.count_interval(totals::interval(&self.rehearsal.intervals, interval.0), subject, counters);
+            self.run.count_interval(totals::interval_index(&self.rehearsal.intervals, interval.0), subject, counters);
         }
         for cdr in &result.cdrs {
             if Outcome::from_cdr(cdr) == Outcome::Abandoned

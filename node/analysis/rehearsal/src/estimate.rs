@@ -16,21 +16,21 @@ impl Estimate {
     /// The mean of independent runs.
     pub fn from_runs(values: &[Option<f64>]) -> Option<Self> {
         let values: Vec<f64> = values.iter().flatten().copied().collect();
-        let margin = spread(&values).map(|spread| spread / (values.len() as f64).sqrt());
+        let margin = t_scaled_deviation(&values).map(|spread| spread / (values.len() as f64).sqrt());
         (!values.is_empty()).then(|| Self::rounded(mean(&values), margin))
     }
 
-    /// The first run, with the standard error of the bootstrap samples that follow it.
+    /// The value of the first run, an exact replay, with a margin from the bootstrap samples in the remaining runs.
     pub fn from_replay(values: &[Option<f64>]) -> Option<Self> {
         let (replay, samples) = values.split_first()?;
         let samples: Vec<f64> = samples.iter().flatten().copied().collect();
-        Some(Self::rounded((*replay)?, spread(&samples)))
+        Some(Self::rounded((*replay)?, t_scaled_deviation(&samples)))
     }
 
-    /// The mean of replays with different breaks, and the range of a single one.
+    /// The mean of replays with different random breaks. The margin is the 95 % range of a single replay.
     pub fn from_replays(values: &[Option<f64>]) -> Option<Self> {
         let values: Vec<f64> = values.iter().flatten().copied().collect();
-        (!values.is_empty()).then(|| Self::rounded(mean(&values), spread(&values)))
+        (!values.is_empty()).then(|| Self::rounded(mean(&values), t_scaled_deviation(&values)))
     }
 
     pub fn excludes_zero(self) -> bool {
@@ -48,7 +48,7 @@ fn mean(values: &[f64]) -> f64 {
 }
 
 /// The sample standard deviation times the t quantile.
-fn spread(values: &[f64]) -> Option<f64> {
+fn t_scaled_deviation(values: &[f64]) -> Option<f64> {
     let tabulated = T_QUANTILES.get(values.len().checked_sub(2)?).copied();
     let (degrees_of_freedom, mean) = (values.len() as f64 - 1.0, mean(values));
     // The Cornish-Fisher expansion is within 0.1 % beyond the table.

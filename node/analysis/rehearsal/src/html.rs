@@ -8,10 +8,10 @@ use crate::text::{self, HEADLINES};
 pub fn document(report: &Report) -> Document {
     let mut sections = Vec::new();
     if report.scenarios.len() > 1 {
-        sections.extend(Section::from_table(comparison(report), &text::method(report)));
+        sections.extend(Section::from_table(comparison(report), &text::method_description(report)));
     }
     sections.extend((0..report.scenarios.len()).map(|index| scenario(report, index)));
-    let input = text::input(report).into_iter().map(|line| ("Input", line));
+    let input = text::input_summary(report).into_iter().map(|line| ("Input", line));
     let modelled = report.assumptions.iter().cloned().chain(report.modelled.map(str::to_owned));
     let lines =
         input.chain([("Production code", report.real.to_owned())]).chain(modelled.map(|line| ("Modelled", line)));
@@ -69,7 +69,7 @@ fn scenario(report: &Report, index: usize) -> Section {
         ],
         note: format!(
             "{} The service level is {}, and counts only calls that reach a queue.",
-            text::method(report),
+            text::method_description(report),
             scenario.service_level_basis
         ),
     }
@@ -94,7 +94,7 @@ fn headlines(metrics: &Metrics) -> Vec<&Metric> {
     HEADLINES.iter().filter_map(|key| metrics.find(key)).collect()
 }
 
-/// One column per metric, with differences in a separate row.
+/// A table with one row per subject and one column per metric. Differences from the baseline get an extra row.
 fn matrix(title: &str, heading: &str, subjects: Vec<(String, Vec<&Metric>)>) -> Table {
     let (mut headings, mut rows) = (vec![heading], Vec::new());
     for metric in subjects.iter().take(1).flat_map(|(_, metrics)| metrics) {

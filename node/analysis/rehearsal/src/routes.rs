@@ -22,15 +22,15 @@ pub struct Route {
 }
 
 pub struct Routes {
-    /// By profile: its own route, if it has one, and its priority.
+    /// For each call profile, its explicit route, if any, and its priority.
     profiles: Vec<(Option<Route>, i64)>,
-    /// The routes of all other calls, with their weights.
+    /// The weighted routes for calls without an explicit route.
     defaults: Vec<(Route, u32)>,
     pub warnings: Vec<String>,
 }
 
 impl Routes {
-    /// Adds a number to the site for each target queue that no number leads to.
+    /// Resolves a route for each profile. If no number leads to a target queue, one is added to the site.
     pub fn new(site: &mut Site, profiles: &[Profile], options: &RehearseOptions) -> Result<Self, OperatorError> {
         let mut resolver = Resolver {
             directory: Directory::from_site(site),
@@ -120,7 +120,7 @@ impl Resolver<'_> {
         match (self.number(name), self.queue(name)) {
             (Some(number), _) => Ok(self.dial(number, None)),
             (None, Some(queue)) => Ok(self.route_to_queue(queue)),
-            (None, None) => Err(self.unknown(format!("no queue or number \"{name}\""))),
+            (None, None) => Err(self.unknown_destination_error(format!("no queue or number \"{name}\""))),
         }
     }
 
@@ -129,7 +129,7 @@ impl Resolver<'_> {
             (Some(number), _) => self.dial(number, None),
             (None, Some(queue)) => self.route_to_queue(queue),
             (None, None) => {
-                return Err(self.unknown("no queue for calls without a destination".to_owned()));
+                return Err(self.unknown_destination_error("no queue for calls without a destination".to_owned()));
             }
         };
         if self.site.queues.len() > 1 || self.site.numbers.len() > 1 {
@@ -138,7 +138,7 @@ impl Resolver<'_> {
         Ok(route)
     }
 
-    fn unknown(&self, what: String) -> OperatorError {
+    fn unknown_destination_error(&self, what: String) -> OperatorError {
         let names = self.site.queues.keys().map(QueueName::as_str).chain(self.site.numbers.keys().map(String::as_str));
         OperatorError::new(code::USAGE, what, format!("--to and --route accept: {}", list(names)))
     }

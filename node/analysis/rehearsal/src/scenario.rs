@@ -1,4 +1,5 @@
-//! Turns the options into scenarios: a site, a shift plan and failures each. The first is the baseline.
+//! Builds scenarios from the options. Each consists of a site, a shift plan and a set of failures; the first is the
+//! baseline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -54,7 +55,7 @@ pub struct Centre {
     pub routes: Routes,
     /// When agents sign in and out.
     pub work: Vec<(AgentId, u64, u64)>,
-    /// The times in `work` are recorded, so shrinkage does not apply.
+    /// True if `work` comes from recorded agent states, in which case shrinkage is not applied.
     pub is_recorded: bool,
 }
 
@@ -120,7 +121,7 @@ impl<'o> Rehearsal<'o> {
         self.shrinkage > 0.0 && self.scenarios.iter().any(|scenario| !scenario.centre.is_recorded)
     }
 
-    /// Raises a `--runs` that is too low for a confidence interval. An exact replay is not a sample.
+    /// Raises `--runs` if it is too low for a confidence interval. An exact replay does not count as a sample.
     pub fn ensure_min_runs(&mut self) {
         let has_exact_replay = !self.traffic.is_forecast() && !self.has_shrinkage();
         let needed = SAMPLES_MIN + usize::from(has_exact_replay);
@@ -226,7 +227,7 @@ impl<'o> Rehearsal<'o> {
         let known = components(&centres, self.options.nodes);
         let failures = self.options.fail.iter().map(|text| Failure::parse(text, &known, &self.traffic, &self.clock));
         let failures = failures.collect::<Result<Vec<_>, _>>()?;
-        let peak = self.options.chaos.then(|| self.traffic.peak());
+        let peak = self.options.chaos.then(|| self.traffic.busy_hour_failure_time());
         for centre in centres {
             if !failures.is_empty() {
                 self.scenarios.push(Scenario { centre: Arc::clone(&centre), failures: failures.clone() });

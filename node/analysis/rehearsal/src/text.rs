@@ -8,7 +8,7 @@ use crate::report::{Metric, Metrics, Report, Unit};
 pub const HEADLINES: [&str; 5] = ["service_level", "abandon_rate", "asa_s", "occupancy", "lost"];
 
 pub fn summary(report: &Report) -> String {
-    let mut lines = input(report);
+    let mut lines = input_summary(report);
     lines.extend(report.assumptions.iter().cloned());
     for (index, scenario) in report.scenarios.iter().enumerate() {
         lines.extend([String::new(), format!("Scenario {}: {}", index + 1, scenario.name)]);
@@ -23,7 +23,11 @@ pub fn summary(report: &Report) -> String {
             lines.extend(brief.filter(|metric| metric.estimate.is_some()).map(row));
         }
     }
-    lines.extend([String::new(), method(report), format!("Seed {}, result hash {}", report.seed, report.hash)]);
+    lines.extend([
+        String::new(),
+        method_description(report),
+        format!("Seed {}, result hash {}", report.seed, report.hash),
+    ]);
     lines.extend(report.warnings.iter().map(|warning| format!("warning: {warning}")));
     let printable: Vec<String> = lines.iter().map(|line| line.trim_end().replace(char::is_control, " ")).collect();
     printable.join("\n")
@@ -42,7 +46,7 @@ pub fn visible_metrics(metrics: &Metrics) -> impl Iterator<Item = &Metric> {
 }
 
 /// Summarises the rows and columns of the input.
-pub fn input(report: &Report) -> Vec<String> {
+pub fn input_summary(report: &Report) -> Vec<String> {
     let input = &report.input;
     let skipped: Vec<String> =
         input.skipped.iter().map(|(reason, count)| format!(", {count} skipped as {reason}")).collect();
@@ -59,7 +63,7 @@ pub fn input(report: &Report) -> Vec<String> {
     lines
 }
 
-pub fn method(report: &Report) -> String {
+pub fn method_description(report: &Report) -> String {
     let method = match (report.input.is_forecast, report.runs) {
         (true, runs) => {
             format!("Means of {runs} runs with Poisson arrivals, ± the 95 % confidence interval.")

@@ -1,6 +1,6 @@
-//! The offered traffic, and the callers that a seed draws from it.
+//! The offered traffic, and the callers that are sampled from it for each run.
 //!
-//! All scenarios get the same callers in the same run (common random numbers), so differences are paired.
+//! Within a run, all scenarios get the same callers (common random numbers), so their results can be compared pairwise.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +63,7 @@ pub struct Traffic {
     /// Notes on how the file was interpreted.
     pub notes: Vec<String>,
     pub ignored_columns: Vec<String>,
-    /// The waits of answered calls are part of their talk times.
+    /// True if the file counts the wait of answered calls as talk time.
     pub has_hidden_waits: bool,
     /// Recorded talk times by queue; the empty name holds all of them.
     talk_times: BTreeMap<String, Vec<u64>>,
@@ -110,7 +110,7 @@ impl Traffic {
         let mut list = CallList { profiles: vec![Profile::default()], ..CallList::default() };
         let (mut totals, mut total) = (Vec::new(), 0.0_f64);
         for (start, calls) in series.points().filter(|(_, calls)| *calls > 0.0) {
-            let at = clock.instant(start).ok_or_else(out_of_range)?;
+            let at = clock.instant(start).ok_or_else(date_out_of_range_error)?;
             list.records.push(Record { at, ..Record::default() });
             total += calls;
             totals.push(total);
@@ -130,7 +130,7 @@ impl Traffic {
         if let Some(date) = date.filter(|date| *date != from) {
             for record in &mut self.list.records {
                 let moved = clock.local(record.at).saturating_add(date.duration_since(from));
-                record.at = clock.instant(moved).ok_or_else(out_of_range)?;
+                record.at = clock.instant(moved).ok_or_else(date_out_of_range_error)?;
             }
         }
         let times = self.list.records.iter().map(|record| record.at);
@@ -194,7 +194,8 @@ impl Traffic {
         ]
     }
 
-    /// The callers of a run, by arrival. A call list is either replayed or resampled.
+    /// Samples the callers of a run, sorted by arrival time. A call list is replayed exactly if `is_replay`, and
+    /// resampled otherwise.
     pub fn draw(&self, seed: u64, run: usize, is_replay: bool) -> Vec<Caller> {
         let key = blake3::hash([seed, run as u64].map(u64::to_le_bytes).as_flattened());
         let mut random = Xoshiro256PlusPlus::from_seed(*key.as_bytes());
@@ -248,7 +249,7 @@ impl Traffic {
     }
 
     /// The minute by which a quarter of the busy hour's calls have arrived.
-    pub fn peak(&self) -> u64 {
+    pub fn busy_hour_failure_time(&self) -> u64 {
         let callers = self.draw(0, 0, true);
         let hours = callers
             .iter()
@@ -263,11 +264,11 @@ fn known_patience(record: &Record) -> Option<u64> {
     record.patience_ms.or(record.wait_ms.filter(|_| record.is_abandoned))
 }
 
-/// Uses `libm`, whose results do not depend on the platform.
+/// Maps a uniform random number to an exponential sample. Uses `libm`, whose results do not depend on the platform.
 pub fn exponential(mean_ms: u64, uniform: f64) -> u64 {
     (-libm::log(1.0 - uniform) * mean_ms as f64).round() as u64
 }
 
-fn out_of_range() -> Error {
+fn date_out_of_range_error() -> Error {
     Error::new("a date is outside the years 1971 to 2999", "check the file and --date")
 }

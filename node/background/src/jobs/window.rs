@@ -1,4 +1,5 @@
-//! The oldest jobs of a queue, and which of them may start. It does no I/O.
+//! An in-memory window over a queue's oldest jobs. It decides which of them may start, given the concurrency limit,
+//! retry delays and per-partition ordering, and does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +11,7 @@ pub(crate) struct Window {
     concurrency: usize,
     is_totally_ordered: bool,
     entries: BTreeMap<String, Entry>,
-    /// The partitions of the jobs that are running or being settled.
+    /// The jobs that are running or being settled, each with its partition.
     busy: BTreeMap<String, Option<u64>>,
     overtaking: Option<Overtaking>,
     probes: u32,
@@ -23,7 +24,7 @@ struct Entry {
     starts: u32,
 }
 
-/// A job that is tried ahead of the failing head of its partition.
+/// A job that runs out of order as a trial, because the first job of its partition is failing.
 struct Overtaking {
     item: String,
     overtaken: Vec<String>,
@@ -52,12 +53,13 @@ impl Window {
         self.entries.values_mut().for_each(|entry| entry.due = Duration::ZERO);
     }
 
-    /// When the next delay ends.
+    /// The earliest time after `now` at which a delayed job becomes due.
     pub fn next_due(&self, now: Duration) -> Option<Duration> {
         self.entries.values().map(|entry| entry.due).filter(|due| *due > now).min()
     }
 
-    /// How many jobs may start. `probe_at` is set while the breaker is open.
+    /// The number of jobs that may start now. While the circuit breaker is open, `probe_at` is the time from which a
+    /// single probe job is allowed.
     pub fn free_slots(&self, now: Duration, probe_at: Option<Duration>) -> usize {
         probe_at.map_or(self.concurrency, |due| usize::from(due <= now)).saturating_sub(self.busy.len())
     }
@@ -76,15 +78,16 @@ impl Window {
         } else if self.probes.is_multiple_of(2) {
             Vec::from_iter(ready.min_by_key(|entry| entry.starts))
         } else {
-            // Probes rotate, and alternate between both ends, because bad items come in runs.
+            // Probe with the least-tried job, alternating between the oldest and the newest, because bad jobs tend to
+            // be consecutive.
             Vec::from_iter(ready.max_by_key(|entry| std::cmp::Reverse(entry.starts)))
         };
         let items: Vec<String> = chosen.iter().map(|entry| entry.job.item.clone()).collect();
         self.probes = probe_at.map_or(0, |_| self.probes + u32::from(!items.is_empty()));
-        items.iter().filter_map(|item| self.occupy(item)).collect()
+        items.iter().filter_map(|item| self.mark_busy(item)).collect()
     }
 
-    /// Takes a job from behind `head`, which has just failed, for a trial.
+    /// Starts a later job of the same partition as a trial, after the partition's first job, `head`, has failed.
     pub fn overtake(&mut self, head: &str, error: String) -> Option<Job> {
         let partition = self.entries.get(head)?.partition.filter(|_| self.overtaking.is_none())?;
         let members: Vec<&Entry> =
@@ -93,21 +96,22 @@ impl Window {
         let item = behind.iter().min_by_key(|entry| entry.starts)?.job.item.clone();
         let overtaken =
             members.iter().map(|entry| entry.job.item.clone()).take_while(|member| *member != item).collect();
-        let job = self.occupy(&item);
+        let job = self.mark_busy(&item);
         self.overtaking = Some(Overtaking { item, overtaken, error });
         job
     }
 
-    /// Ends the trial of `item`, if any. If it succeeded, the jobs that it overtook fail, to preserve ordering.
+    /// Ends the out-of-order trial of `item`, if any. If it was delivered, returns the jobs that it overtook as failed,
+    /// since delivering them now would break the ordering.
     pub fn finish_trial(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
         let Some(trial) = self.overtaking.take_if(|trial| trial.item == item).filter(|_| is_delivered) else {
             return Vec::new();
         };
-        let jobs = trial.overtaken.iter().filter_map(|item| self.occupy(item));
+        let jobs = trial.overtaken.iter().filter_map(|item| self.mark_busy(item));
         jobs.map(|job| (job, Verdict::Failed(trial.error.clone()))).collect()
     }
 
-    /// Frees the slot of a settled job, which stays only if it is due again.
+    /// Frees a settled job's slot. The job stays in the window for a retry if `due` is set, and is removed otherwise.
     pub fn release(&mut self, job: Job, due: Option<Duration>) {
         self.busy.remove(&job.item);
         match due.zip(self.entries.get_mut(&job.item)) {
@@ -116,7 +120,7 @@ impl Window {
         }
     }
 
-    fn occupy(&mut self, item: &str) -> Option<Job> {
+    fn mark_busy(&mut self, item: &str) -> Option<Job> {
         let entry = self.entries.get_mut(item)?;
         entry.starts += 1;
         self.busy.insert(item.to_owned(), entry.partition);

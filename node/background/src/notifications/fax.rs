@@ -40,7 +40,7 @@ impl Queue for FaxQueue {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let state = self.context.state.read();
-        let due = state.fax_mail.values().filter(|row| !is_held(&state, row.id));
+        let due = state.fax_mail.values().filter(|row| !is_on_restore_hold(&state, row.id));
         Ok(fetch.batch(due.map(|row| Job::new(row.id, row.id))))
     }
 
@@ -48,7 +48,7 @@ impl Queue for FaxQueue {
         let Ok(id) = job.item.parse::<InteractionId>() else {
             return Ok(Outcome::Obsolete);
         };
-        if is_held(&self.context.state.read(), id) {
+        if is_on_restore_hold(&self.context.state.read(), id) {
             return Ok(Outcome::Postponed(limits::RESTORE_HOLD_RECHECK));
         }
         // Stored rows lag behind the state in memory.
@@ -99,7 +99,8 @@ impl Queue for FaxQueue {
 }
 
 impl FaxQueue {
-    /// Level 2 has no dead letters for faxes, and would retry forever.
+    /// Fails the job permanently, which makes it a dead letter. Feature level 2 has no dead letters for faxes and would
+    /// retry forever, so below level 3 the job is logged and dropped instead.
     fn dead_letter(&self, reason: &str) -> Result<Outcome, Failure> {
         if self.context.state.read().has_level(3) {
             return Err(Failure::permanent(reason));
@@ -109,6 +110,6 @@ impl FaxQueue {
     }
 }
 
-fn is_held(state: &State, id: InteractionId) -> bool {
+fn is_on_restore_hold(state: &State, id: InteractionId) -> bool {
     state.meta.restore_hold.covers(&HeldWork::Notifications, id.index())
 }

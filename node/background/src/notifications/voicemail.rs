@@ -62,7 +62,7 @@ impl Queue for VoicemailQueue {
         let Some(row) = self.row(job) else {
             return Ok(Outcome::Obsolete);
         };
-        if let Some(delay) = self.delay(&row) {
+        if let Some(delay) = self.send_delay(&row) {
             return Ok(Outcome::Postponed(delay));
         }
         let (id, left_at) = (row.id, row.left_at);
@@ -74,7 +74,7 @@ impl Queue for VoicemailQueue {
         let (subject, text) = compose(&notification);
         let email = OutboundEmail {
             to: std::slice::from_ref(&notification.to),
-            // A restored or new cluster reuses ids, so the time is part of it.
+            // A restored or new cluster reuses recording ids, so the Message-ID also includes the time.
             id: format!("{id}.{}", left_at.0),
             subject,
             text,
@@ -95,15 +95,16 @@ impl Queue for VoicemailQueue {
 }
 
 impl VoicemailQueue {
-    /// `None` once it is deleted, or forwarded to another mailbox.
+    /// The job's voicemail; `None` once it has been deleted or forwarded to another mailbox.
     fn row(&self, job: &Job) -> Option<VoicemailRow> {
         let state = self.context.state.read();
         let row = state.voicemail(job.entity.parse().ok()?)?;
         (Job::for_voicemail(row).item == job.item).then(|| row.clone())
     }
 
-    /// The delay for a restore hold, or until the end of the audio is on disk.
-    fn delay(&self, row: &VoicemailRow) -> Option<Duration> {
+    /// How long to postpone the e-mail, either because notifications are on hold after a restore, or because the end of
+    /// the audio may not be on disk yet.
+    fn send_delay(&self, row: &VoicemailRow) -> Option<Duration> {
         // The clock may have stepped back.
         let age_ms = self.context.now().distance(row.ended_at?);
         let state = self.context.state.read();

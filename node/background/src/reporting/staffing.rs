@@ -11,8 +11,8 @@ use strowger_model::statistics::counters::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
-/// Reads the intervals of each subject that `predicate` selects, one subject at a time, so that the query limit does
-/// not cap the number of agents. Outcomes are not read.
+/// Visits the intervals of each subject that `predicate` selects. Subjects are queried one at a time, so that the
+/// per-query limit does not cap the number of agents. Outcomes are not read.
 pub(crate) fn for_each_interval(
     context: &NodeContext,
     selection: &IntervalSelection,
@@ -29,8 +29,9 @@ pub(crate) fn for_each_interval(
     Ok(())
 }
 
-/// False if a client's report must omit the agent, whose time includes work for others.
-pub(crate) fn counts_for(site: &Site, client: Option<&ClientName>, agent: &AgentSpec) -> bool {
+/// True if the agent's time may appear in `client`'s report. Shared agents are excluded, because their time includes
+/// work for other clients.
+pub(crate) fn is_reportable_for_client(site: &Site, client: Option<&ClientName>, agent: &AgentSpec) -> bool {
     client.is_none() || agent.queues.iter().all(|queue| site.client_of_queue(queue) == client)
 }
 
@@ -42,8 +43,8 @@ pub(crate) fn add_agent_time(sum: &mut CallStats, agent: &CallStats) {
     sum.occupancy_permille = permille(sum.busy_ms, sum.staffed_ms.saturating_sub(sum.paused_ms));
 }
 
-/// Completes queue intervals with the time of their members.
-pub(crate) fn fill_queues(
+/// Adds the agent time of each queue's members to that queue's intervals.
+pub(crate) fn add_queue_staffing(
     context: &NodeContext,
     selection: &IntervalSelection,
     scope: &AccessScope,
@@ -62,7 +63,7 @@ pub(crate) fn fill_queues(
         |_| true,
         |agent| {
             let spec = site.agents.get(&AgentId::from(agent.name.as_str()));
-            let spec = spec.filter(|spec| counts_for(&site, scope.client(), spec));
+            let spec = spec.filter(|spec| is_reportable_for_client(&site, scope.client(), spec));
             for queue in spec.into_iter().flat_map(|spec| &spec.queues) {
                 if let Some(sum) = queues.get_mut(&(queue.to_string(), agent.from_at.clone())) {
                     add_agent_time(sum, &agent);

@@ -1,6 +1,7 @@
-//! The daily check of targets, and e-mail to their owners. The leader does both.
+//! Checks performance targets daily, and e-mails their owners about breaches and canary rollbacks. Runs on the leader.
 //!
-//! A notice is committed after it is sent, so a failover in between sends it again, with the same Message-ID.
+//! A notice is marked as sent only after the e-mail goes out, so a failover in between resends it with the same
+//! Message-ID.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,9 +31,9 @@ use crate::reporting::limits;
 /// How often the date and leadership are checked.
 const TICK: Duration = Duration::from_secs(5);
 const MAIL_RETRY: Duration = Duration::from_secs(60);
-/// Time for a day's last entries to be applied.
+/// The delay after midnight before a day is checked, so that its last log entries have been applied.
 const SETTLE_MS: u64 = 2_000;
-/// After a longer outage, older days are not checked.
+/// How far back missed days are checked after an outage.
 const CATCH_UP_MS: u64 = 31 * DAY_MS;
 
 /// A breach or rollback that has yet to be e-mailed.
@@ -69,12 +70,14 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
     }
 }
 
-/// Changes when a target may need its first check.
+/// A value that changes with the site configuration or the number of checked targets, when a target may need its first
+/// check.
 fn revision(state: &State) -> (u64, usize) {
     (state.sites.values().map(|row| row.version).sum(), state.targets.len())
 }
 
-/// Commits the unchecked days in order. The next round resumes after a failure.
+/// Evaluates each target's unchecked days and commits the results in order. After a failure, the next call resumes at
+/// the first uncommitted day.
 async fn check_targets(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
     let (site, today) = (Arc::clone(&meter.site), day_start(now.before(SETTLE_MS), &meter.zone));
     for (name, spec) in &site.targets {
@@ -105,7 +108,7 @@ async fn propose(context: &NodeContext, site: &Site, name: &str, change: TargetC
 
 /// Tries every notice, so that one rejected address does not block the others.
 async fn notify(context: &NodeContext, site: &Site, sender: Option<&SmtpSender>) -> Result<(), String> {
-    let due = notices(&context.state.read(), site);
+    let due = pending_notices(&context.state.read(), site);
     let mut result = Ok(());
     for Notice { subject, alarm, to, on_sent } in due {
         let id = blake3::hash(format!("{} {subject} {:?}", site.tenant, alarm.since).as_bytes());
@@ -131,7 +134,7 @@ async fn notify(context: &NodeContext, site: &Site, sender: Option<&SmtpSender>)
     result
 }
 
-fn notices(state: &State, site: &Site) -> Vec<Notice> {
+fn pending_notices(state: &State, site: &Site) -> Vec<Notice> {
     if state.meta.restore_hold.work.contains(&HeldWork::Notifications) {
         return Vec::new();
     }

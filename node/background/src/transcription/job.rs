@@ -1,4 +1,5 @@
-//! Transcribes one recording. It is read twice, so that only one utterance is in memory at a time.
+//! Transcribes one recording. The audio is read twice, first to locate the utterances and then to send each one, so
+//! that only one utterance is in memory at a time.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,8 +22,8 @@ use crate::transcription::endpoint::{Endpoint, without_annotations};
 use crate::transcription::limits;
 use crate::transcription::vad::{self, FRAME};
 
-/// Frames per read for level measurement: half a minute.
-const WINDOW: usize = 1_500;
+/// Frames read at a time while measuring audio levels: 30 seconds.
+const FRAMES_PER_READ: usize = 1_500;
 
 /// Transcribes the utterances that are not in `transcribed` yet, and returns the result to commit.
 pub async fn transcribe(
@@ -42,7 +43,7 @@ pub async fn transcribe(
         return match is_lost || Layout::is_missing_everywhere(&context.cluster, id).await {
             true if recording.samples > 0 => Err(Failure::permanent("the recording's audio is lost")),
             true => Ok(TranscriptChange::Failed("the recording has no audio".to_owned())),
-            false => Err(unavailable()),
+            false => Err(audio_unavailable_error()),
         };
     }
     let audio = Audio { catalog, id, layout };
@@ -80,7 +81,8 @@ pub async fn transcribe(
     .await
 }
 
-/// A broken engine may answer every request with an empty text.
+/// Fails if detected speech produced no text at all, since a broken engine may answer every request with an empty
+/// string.
 fn reject_empty(transcribed: &mut Vec<Utterance>) -> Result<(), Failure> {
     let speech_ms: u64 = transcribed.iter().map(|utterance| utterance.end_ms - utterance.start_ms).sum();
     if speech_ms < limits::SPEECH_MIN_MS || transcribed.iter().any(|utterance| !utterance.text.is_empty()) {
@@ -97,7 +99,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     tokio::task::spawn_blocking(work).await.map_err(|error| Failure::unclassified(error.to_string()))
 }
 
-fn unavailable() -> Failure {
+fn audio_unavailable_error() -> Failure {
     Failure::temporary("part of the audio is not on any reachable node")
 }
 
@@ -111,10 +113,10 @@ impl Audio {
     /// The channel and frames of each utterance, in order of their start.
     async fn utterances(&self) -> Result<Vec<(usize, Range<usize>)>, Failure> {
         let (frames, mut levels) = (offset(self.layout.samples) / FRAME, [Vec::new(), Vec::new()]);
-        for first in (0..frames).step_by(WINDOW) {
-            let channels = self.read(first..frames.min(first + WINDOW)).await?;
+        for first in (0..frames).step_by(FRAMES_PER_READ) {
+            let channels = self.read(first..frames.min(first + FRAMES_PER_READ)).await?;
             for (levels, pcm) in levels.iter_mut().zip(channels) {
-                levels.extend(pcm.chunks(FRAME).map(level));
+                levels.extend(pcm.chunks(FRAME).map(mean_amplitude));
             }
         }
         let mut all = Vec::new();
@@ -125,7 +127,8 @@ impl Audio {
         Ok(all)
     }
 
-    /// Both channels. Fails once the recording is deleted, so no further audio leaves the cluster.
+    /// Reads a range of frames from both channels. Fails once the recording is deleted, so no further audio leaves the
+    /// cluster.
     async fn read(&self, frames: Range<usize>) -> Result<[Vec<i16>; 2], Failure> {
         let range = frames.start * FRAME..frames.end * FRAME;
         let mut channels = [vec![0; range.len()], vec![0; range.len()]];
@@ -134,7 +137,8 @@ impl Audio {
             if first >= range.end || first + offset(chunk.samples) <= range.start {
                 continue;
             }
-            let interleaved = self.layout.audio(chunk, &self.catalog, self.id).await.ok_or_else(unavailable)?;
+            let interleaved =
+                self.layout.audio(chunk, &self.catalog, self.id).await.ok_or_else(audio_unavailable_error)?;
             for (index, byte) in interleaved.into_iter().enumerate() {
                 let at = first + index / 2;
                 if range.contains(&at) {
@@ -147,7 +151,7 @@ impl Audio {
     }
 }
 
-fn level(frame: &[i16]) -> u32 {
+fn mean_amplitude(frame: &[i16]) -> u32 {
     let sum: u32 = frame.iter().map(|sample| u32::from(sample.unsigned_abs())).sum();
     sum / u32::try_from(FRAME).unwrap_or(1)
 }

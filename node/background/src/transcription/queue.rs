@@ -1,5 +1,5 @@
-//! One job queue per endpoint, on the leader. A recording stays queued until its result is committed, so a new leader
-//! repeats at most those that were in progress.
+//! Transcription jobs, with one queue per endpoint, run by the leader. A recording stays queued until its transcript is
+//! committed, so a new leader repeats only the recordings that were in progress.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ impl Queue for TranscriptionQueue {
         let alarm = format!("transcription {}", self.name);
         Spec {
             concurrency: self.concurrency,
-            // The first request follows a pass over the whole recording.
+            // Allow extra time, because the whole recording is scanned for speech before the first request.
             timeout: 2 * limits::REQUEST_TIMEOUT,
             ..Spec::new(JobKind::Transcription, &self.name, alarm, REMEDY)
         }
@@ -75,7 +75,7 @@ impl Queue for TranscriptionQueue {
     }
 
     async fn run(&self, job: &Job, attempt: &Attempt) -> Result<Outcome, Failure> {
-        let Some(recording) = self.pending(job) else {
+        let Some(recording) = self.pending_recording(job) else {
             return Ok(Outcome::Obsolete);
         };
         // The clock may have stepped back.
@@ -88,15 +88,15 @@ impl Queue for TranscriptionQueue {
         let partial = Arc::clone(self.partial.lock().entry(job.item.clone()).or_default());
         let mut transcribed = partial.lock().await;
         let change = transcribe(&self.context, site, &endpoint, &recording, &mut transcribed, attempt).await;
-        // The transcript of a subject who was erased meanwhile must not enter the log.
-        if self.pending(job).is_none() {
+        // The recording may have been erased meanwhile, and its transcript must then not enter the Raft log.
+        if self.pending_recording(job).is_none() {
             return Ok(Outcome::Obsolete);
         }
         if !commit(&self.context, &Command::Transcript(recording.id, change?)).await {
             return Err(Failure::temporary("cannot commit the transcript"));
         }
         self.check_backlog();
-        // Silence does not show that the engine works.
+        // A silent recording is not reported as delivered, because it does not prove that the engine works.
         Ok(match transcribed.iter().all(|utterance| utterance.text.is_empty()) {
             true => Outcome::Obsolete,
             false => Outcome::Delivered,
@@ -105,7 +105,9 @@ impl Queue for TranscriptionQueue {
 
     async fn settle(&self, job: &Job, verdict: &Verdict) -> bool {
         self.partial.lock().remove(&job.item);
-        let (Verdict::Failed(reason) | Verdict::Unknown(reason), Some(recording)) = (verdict, self.pending(job)) else {
+        let (Verdict::Failed(reason) | Verdict::Unknown(reason), Some(recording)) =
+            (verdict, self.pending_recording(job))
+        else {
             return true;
         };
         let failed = TranscriptChange::Failed(reason.clone());
@@ -115,7 +117,7 @@ impl Queue for TranscriptionQueue {
 
 impl TranscriptionQueue {
     /// The job's recording, while it is in this queue.
-    fn pending(&self, job: &Job) -> Option<RecordingRow> {
+    fn pending_recording(&self, job: &Job) -> Option<RecordingRow> {
         let id = job.item.parse().ok()?;
         let endpoint = TranscriptRow::read(&*self.context.cluster.rows(), id)?.pending_at?;
         self.context.recordings().row(id).filter(|_| endpoint == self.name)

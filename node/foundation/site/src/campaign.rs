@@ -419,7 +419,7 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
 }
 
 /// Warnings about missing campaign settings, such as the consent basis.
-pub(super) fn missing_settings(site: &Site) -> Vec<String> {
+pub(super) fn missing_setting_warnings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without_consent = campaigns.filter(|(_, spec)| spec.consent.is_empty());
     let lines = without_consent

@@ -26,21 +26,21 @@ const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
 pub fn report(site: &Site) -> SiteReport {
     let topics = [
-        ("Numbers", numbers(site)),
-        ("Queues", queues(site)),
-        ("Ring groups", site.ring_groups.iter().map(|group| ring_group(site, group)).collect()),
-        ("IVR menus", site.menus.iter().map(menu).collect()),
-        ("IVR flows", site.flows.iter().map(flow).collect()),
-        ("Voicemail", mailboxes(site)),
-        ("Phones", phones(site)),
-        ("Business hours", site.hours.iter().map(business_hours).collect()),
-        ("External calls", external_calls(site)),
-        ("Clients", site.clients.iter().map(client).collect()),
+        ("Numbers", describe_numbers(site)),
+        ("Queues", describe_queues(site)),
+        ("Ring groups", site.ring_groups.iter().map(|group| describe_ring_group(site, group)).collect()),
+        ("IVR menus", site.menus.iter().map(describe_menu).collect()),
+        ("IVR flows", site.flows.iter().map(describe_flow).collect()),
+        ("Voicemail", describe_mailboxes(site)),
+        ("Phones", describe_phones(site)),
+        ("Business hours", site.hours.iter().map(describe_business_hours).collect()),
+        ("External calls", describe_external_calls(site)),
+        ("Clients", site.clients.iter().map(describe_client).collect()),
         ("Customers and records", kinds::describe(site)),
         ("Customer segments", segmentation::describe(site)),
         ("Campaigns", campaign::describe(site)),
-        ("Reports", site.reports.iter().map(scheduled_report).collect()),
-        ("Webhooks", site.webhooks.iter().map(webhook).collect()),
+        ("Reports", site.reports.iter().map(describe_scheduled_report).collect()),
+        ("Webhooks", site.webhooks.iter().map(describe_webhook).collect()),
         ("External CRMs", site.crms.iter().map(external_crm::describe).collect()),
     ];
     let topics = topics.into_iter().filter(|(_, lines)| !lines.is_empty());
@@ -52,7 +52,7 @@ pub fn report(site: &Site) -> SiteReport {
     }
 }
 
-fn client((name, spec): (&ClientName, &ClientSpec)) -> String {
+fn describe_client((name, spec): (&ClientName, &ClientSpec)) -> String {
     let queues: Vec<&str> = spec.queues.iter().map(QueueName::as_str).collect();
     let numbers: Vec<&str> = spec.numbers.iter().map(String::as_str).collect();
     let parts = [("queues", queues), ("numbers", numbers)];
@@ -64,7 +64,7 @@ fn client((name, spec): (&ClientName, &ClientSpec)) -> String {
     }
 }
 
-fn scheduled_report((name, spec): (&ReportName, &ReportSpec)) -> String {
+fn describe_scheduled_report((name, spec): (&ReportName, &ReportSpec)) -> String {
     let dir = spec.dir.as_ref();
     let dir = dir.map(|dir| format!("directory {dir}"));
     let recipients: Vec<String> = spec.email.iter().cloned().chain(dir).collect();
@@ -72,7 +72,7 @@ fn scheduled_report((name, spec): (&ReportName, &ReportSpec)) -> String {
     format!("{name} ({subject}): delivered to {} every {schedule}", recipients.join(", "))
 }
 
-fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
+fn describe_webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
     let (events, url) = (spec.events.join(", "), &spec.url);
     if events.is_empty() {
         return format!("{name}: sends only case actions to {url}");
@@ -89,7 +89,7 @@ fn format_target(target: &Target) -> String {
     }
 }
 
-fn numbers(site: &Site) -> Vec<String> {
+fn describe_numbers(site: &Site) -> Vec<String> {
     let is_remote = |(number, spec): &(&String, &NumberSpec)| {
         spec.hours.is_none() && spec.target == Target::External((*number).clone())
     };
@@ -136,7 +136,7 @@ fn numbers(site: &Site) -> Vec<String> {
     lines
 }
 
-fn mailboxes(site: &Site) -> Vec<String> {
+fn describe_mailboxes(site: &Site) -> Vec<String> {
     let owners = || site.mailboxes.all.values().map(|spec| &spec.owner);
     let extensions = owners().filter_map(|owner| match owner {
         MailboxOwner::Extension(extension) => Some(extension.as_str()),
@@ -169,7 +169,7 @@ fn mailboxes(site: &Site) -> Vec<String> {
 }
 
 /// The agents of a queue, each with their extension.
-fn agents(site: &Site, queue: &QueueName) -> Vec<String> {
+fn agent_labels(site: &Site, queue: &QueueName) -> Vec<String> {
     let is_member = |spec: &AgentSpec| spec.queues.contains(queue);
     let agents = site.agents.iter().filter(|(_, spec)| is_member(spec));
     let agents = agents.map(|(id, spec)| match &spec.extension {
@@ -179,9 +179,9 @@ fn agents(site: &Site, queue: &QueueName) -> Vec<String> {
     agents.collect()
 }
 
-fn queues(site: &Site) -> Vec<String> {
+fn describe_queues(site: &Site) -> Vec<String> {
     let line = |(name, spec): (&QueueName, &QueueSpec)| {
-        let agents = agents(site, name);
+        let agents = agent_labels(site, name);
         let omitted = agents.len().saturating_sub(AGENTS_LISTED_MAX);
         let listed = &agents[..agents.len() - omitted];
         let mut line = if listed.is_empty() {
@@ -208,7 +208,7 @@ fn queues(site: &Site) -> Vec<String> {
     site.queues.iter().map(line).collect()
 }
 
-fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String {
+fn describe_ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String {
     let targets_group = |number: &&NumberSpec| number.target == Target::Group(name.clone());
     let numbers = site.numbers.iter();
     let numbers = numbers.filter(|(_, number)| targets_group(number));
@@ -240,21 +240,21 @@ fn format_ivr_target(target: &IvrTarget) -> String {
     }
 }
 
-fn menu((name, spec): (&MenuName, &MenuSpec)) -> String {
+fn describe_menu((name, spec): (&MenuName, &MenuSpec)) -> String {
     let keys = spec.keys.iter();
     let keys = keys.map(|(key, target)| format!("{} {}", key.as_char(), format_ivr_target(target)));
     let keys: Vec<String> = keys.collect();
     let (prompt, otherwise) = (&spec.prompt, format_ivr_target(&spec.otherwise));
     let keys = keys.join(", ");
-    let direct_dial = direct_dial(&spec.attendant);
+    let direct_dial = direct_dial_suffix(&spec.attendant);
     format!("{name}: plays {prompt}; {keys}; on no input {otherwise}{direct_dial}")
 }
 
-fn direct_dial(spec: &AttendantSpec) -> &'static str {
+fn direct_dial_suffix(spec: &AttendantSpec) -> &'static str {
     if spec.direct_dial { "; callers can dial extensions" } else { "" }
 }
 
-fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
+fn describe_flow((name, spec): (&FlowName, &FlowSpec)) -> String {
     let steps = spec.steps.iter().map(|step| match step {
         FlowStep::Play(prompt) if prompt.text.is_some() => format!("says {prompt}"),
         FlowStep::Play(prompt) => format!("plays {prompt}"),
@@ -297,10 +297,10 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             format!("offers dial-by-name (without a match {})", format_ivr_target(&step.otherwise))
         }
     });
-    format!("{name}: {}{}", steps.collect::<Vec<_>>().join(", then "), direct_dial(&spec.attendant))
+    format!("{name}: {}{}", steps.collect::<Vec<_>>().join(", then "), direct_dial_suffix(&spec.attendant))
 }
 
-fn phones(site: &Site) -> Vec<String> {
+fn describe_phones(site: &Site) -> Vec<String> {
     let matching = |predicate: fn(&ExtensionSpec) -> bool| {
         let extensions = site.extensions.iter();
         let names = extensions.filter(|(_, spec)| predicate(spec));
@@ -340,7 +340,7 @@ fn phones(site: &Site) -> Vec<String> {
     lines
 }
 
-fn business_hours((name, spec): (&HoursName, &HoursSpec)) -> String {
+fn describe_business_hours((name, spec): (&HoursName, &HoursSpec)) -> String {
     let mut days: Vec<(usize, usize)> = Vec::new();
     for (day, spans) in spec.week.iter().enumerate() {
         match days.last_mut() {
@@ -369,7 +369,7 @@ fn business_hours((name, spec): (&HoursName, &HoursSpec)) -> String {
     line
 }
 
-fn external_calls(site: &Site) -> Vec<String> {
+fn describe_external_calls(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     for route in &site.routes {
         let trunks = display::list(route.trunks.iter().map(display::weighted)).replace(',', ", then ");
@@ -446,7 +446,7 @@ fn missing_settings(site: &Site) -> Vec<String> {
     missing.extend(unused_lookups(site));
     missing.extend(super::stream::warnings(site));
     missing.extend(saturable_trunks(site));
-    missing.extend(campaign::missing_settings(site));
+    missing.extend(campaign::missing_setting_warnings(site));
     missing
 }
 
@@ -455,7 +455,7 @@ fn incomplete_objects(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     let reachable = reachable_targets(site);
     for (name, queue) in &site.queues {
-        if agents(site, name).is_empty() && queue.relax.is_empty() {
+        if agent_labels(site, name).is_empty() && queue.relax.is_empty() {
             lines.push(format!("queue {name} has no agents"));
         }
         if !reachable.contains(&format!("queue:{name}")) {

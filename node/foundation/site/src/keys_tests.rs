@@ -34,7 +34,7 @@ fn every_key_change_appears_in_the_diff() {
         };
         let mut modified = lines.clone();
         modified.drain(first..first + length);
-        // Many cannot be removed, because they are required or referenced elsewhere.
+        // Many keys and sections cannot be removed, because they are required or referenced elsewhere.
         let Ok(mut other) = site(&modified) else {
             continue;
         };
@@ -44,7 +44,8 @@ fn every_key_change_appears_in_the_diff() {
         }
         if other != full {
             let mut changes = difference(Some(&full), &other).lines;
-            // The example may equal the default. In that case, an adjacent number must show up in the diff.
+            // The example may equal the default, so that removing it shows no diff. In that case, changing the number
+            // by one must show up instead.
             let number = line.split_once(" = ").and_then(|(key, number)| {
                 let number: u64 = number.parse().ok()?;
                 Some([number + 1, number - 1].map(|number| format!("{key} = {number}")))
@@ -85,7 +86,7 @@ fn documented_examples_are_valid_in_a_new_site() {
 
 /// `strowger site apply` finds the files to upload by their keys.
 #[test]
-fn cli_knows_all_file_keys() {
+fn site_file_keys_lists_every_key_that_names_a_file() {
     let (text, files) = (example(), files());
     let lines = text.lines().map(|line| line.trim_start_matches("# or "));
     let pairs = lines.filter_map(|line| line.split_once(" = "));

@@ -18,10 +18,10 @@ use crate::limits;
 
 type StreamKey = SiteKey<StreamSpec>;
 
-pub(super) const BOT: &[&[StreamKey]] = &[SERVER, SESSION];
-pub(super) const STREAM: &[&[StreamKey]] = &[SERVER, CALLS];
+pub(super) const BOT: &[&[StreamKey]] = &[SERVER_KEYS, BOT_SESSION_KEYS];
+pub(super) const STREAM: &[&[StreamKey]] = &[SERVER_KEYS, CALL_FILTER_KEYS];
 
-const SERVER: &[StreamKey] = &[
+const SERVER_KEYS: &[StreamKey] = &[
     StreamKey::manual("name", "\"assistant\"", "unique name").since(2).required(),
     StreamKey::bound("url", "\"wss://voice.example/ws\"", "`ws` or `wss` URL of the server", |spec| {
         bind::parsed(&mut spec.url, parse_websocket_url)
@@ -59,7 +59,7 @@ const SERVER: &[StreamKey] = &[
     .since(2),
 ];
 
-const SESSION: &[StreamKey] = &[
+const BOT_SESSION_KEYS: &[StreamKey] = &[
     StreamKey::texts("fields", "[\"intent\", \"summary\"]", "variables that the bot may set", |_, spec, texts| {
         for text in texts {
             validate_name(&text)?;
@@ -86,7 +86,7 @@ const SESSION: &[StreamKey] = &[
     StreamKey::seconds("max_s", "600", 1..=14_400, "maximum session duration", |spec| &mut spec.max_ms).since(2),
 ];
 
-const CALLS: &[StreamKey] = &[StreamKey::bound(
+const CALL_FILTER_KEYS: &[StreamKey] = &[StreamKey::bound(
     "queues",
     "[\"main\"]",
     "queues whose recorded calls are streamed; all recorded calls by default",
@@ -158,7 +158,7 @@ impl SiteReader<'_> {
 
     pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(STREAM, &mut part)?;
-        // Removing the last queue must not widen a stream to all calls.
+        // Reject an empty list; otherwise removing the last queue would silently stream all calls.
         if let Some(location) = part.key_location("queues").filter(|_| spec.queues.is_empty()) {
             let next = "list a queue, or remove the key to stream all recorded calls";
             return Err(value_error("`queues` is empty", next, location));

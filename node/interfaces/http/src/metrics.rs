@@ -409,20 +409,20 @@ fn write_wait_histogram(out: &mut String, stats: &[api::CallStats]) {
     let name = "strowger_queue_wait_seconds";
     write_header(out, name, "histogram", "Wait time of answered calls.");
     let bucket = format!("{name}_bucket");
-    for stats in stats {
-        let [tenant, queue] = queue_labels(stats);
+    for stat in stats {
+        let [tenant, queue] = queue_labels(stat);
         let bounds = (0..WAIT_BUCKETS).step_by(4).filter_map(wait_bucket_bound_ms);
         for bound in bounds {
-            let within = stats.waits.iter();
+            let within = stat.waits.iter();
             let within = within.filter(|wait_bucket| wait_bucket.le_ms.is_some_and(|le| le <= bound));
             let count: u64 = within.map(|wait_bucket| wait_bucket.count).sum();
             let le = seconds(bound);
             write_sample(out, &bucket, &[tenant, queue, ("le", &le)], count);
         }
-        write_sample(out, &bucket, &[tenant, queue, ("le", "+Inf")], stats.answered);
-        let sum = seconds(stats.answered_wait_ms);
+        write_sample(out, &bucket, &[tenant, queue, ("le", "+Inf")], stat.answered);
+        let sum = seconds(stat.answered_wait_ms);
         write_sample(out, &format!("{name}_sum"), &[tenant, queue], sum);
-        write_sample(out, &format!("{name}_count"), &[tenant, queue], stats.answered);
+        write_sample(out, &format!("{name}_count"), &[tenant, queue], stat.answered);
     }
 }
 

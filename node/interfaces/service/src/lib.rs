@@ -140,7 +140,7 @@ pub trait NodeFacade: Send + Sync + 'static {
         BTreeMap::new()
     }
 
-    /// The service address that a trunk registers, if that depends on this node's routes.
+    /// The service address that a trunk registers with its carrier, if the choice depends on this node's IP routes.
     fn registered_address(&self, _trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         None
     }
@@ -393,7 +393,7 @@ impl NodeContext {
             (lag > limits::READY_LAG_MAX, "lagging behind the leader"),
             (!self.facade.serves_sip(), "SIP is not ready yet"),
         ];
-        let failed = checks.into_iter().filter(|(failed, _)| *failed);
+        let failed = checks.into_iter().filter(|(value, _)| *value);
         let mut reason: Vec<String> = failed.map(|(_, reason)| reason.to_owned()).collect();
         reason
             .extend(crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), NodeId(self.cluster.node())));
@@ -415,8 +415,8 @@ impl NodeContext {
     /// Cluster time without unconfirmed clock steps, for scheduled work that is irreversible.
     pub fn confirmed_now(&self) -> TimeMs {
         let state = self.state.read();
-        // Derive the time from the stamp, so that a clock step cannot occur between reading the time and its
-        // unconfirmed offset.
+        // Compute the time from the raw clock stamp under the state lock, so that a clock step cannot fall between
+        // reading the time and reading its unconfirmed offset.
         let now = state.meta.clock.date_of(self.cluster.stamp_ms());
         now.max(state.meta.now).before(state.meta.clock.unconfirmed_ms)
     }

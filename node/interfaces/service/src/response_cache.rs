@@ -19,7 +19,7 @@ pub struct ResponseCache<K, V> {
     min_interval: Duration,
 }
 
-/// The most recently used values, each locked while it is being computed.
+/// An LRU map of values, each behind its own lock, which is held while the value is computed.
 #[derive(SmartDefault)]
 pub(crate) struct Slots<K, V>(Mutex<Vec<(K, Slot<V>)>>);
 
@@ -28,8 +28,8 @@ type Slot<V> = Arc<tokio::sync::Mutex<V>>;
 impl<K: PartialEq, V: Default> Slots<K, V> {
     pub fn get(&self, key: K) -> Slot<V> {
         let mut slots = self.0.lock();
-        let position = slots.iter().position(|(position, _)| *position == key);
-        let entry = match position {
+        let index = slots.iter().position(|(index, _)| *index == key);
+        let entry = match index {
             Some(index) => slots.remove(index),
             None => (key, Arc::default()),
         };

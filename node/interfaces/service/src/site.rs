@@ -45,11 +45,11 @@ impl NodeContext {
 
     pub fn require_level(&self, level: u32, feature: &str) -> Result<(), ApiError> {
         let is_active = self.has_level(level).then_some(());
-        is_active.ok_or_else(|| inactive_level(feature, level).into())
+        is_active.ok_or_else(|| inactive_level_error(feature, level).into())
     }
 }
 
-pub fn inactive_level(key: &str, level: u32) -> OperatorError {
+pub fn inactive_level_error(key: &str, level: u32) -> OperatorError {
     let what = format!("{key} requires feature level {level}, which is not active yet");
     OperatorError::new(code::REFUSED, what, "upgrade all nodes first")
 }

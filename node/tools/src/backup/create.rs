@@ -55,8 +55,8 @@ pub struct BackupOptions {
 /// out only then.
 ///
 /// # Errors
-/// [`code::BACKUP_FAILED`], or the node's own error. No directory is left under the final name, unless the backup only
-/// lacks attachments.
+/// [`code::BACKUP_FAILED`], or the node's own error. A failed backup leaves no directory under the final name, unless
+/// its only defect is missing attachments.
 pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
     runtime::run(take_and_prune(options))
 }
@@ -66,7 +66,7 @@ enum Source<'a> {
     Stopped(&'a Path, RawStore),
 }
 
-fn unreadable(data: &Path, reason: &dyn std::fmt::Display) -> OperatorError {
+fn unreadable_store_error(data: &Path, reason: &dyn std::fmt::Display) -> OperatorError {
     let next = "inspect it with `strowgerd doctor --data DIR`, or back up another node";
     OperatorError::new(code::BACKUP_FAILED, reason.to_string(), next).at(data.display().to_string())
 }
@@ -77,19 +77,20 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             OpenError::Locked(_) => {
                 OperatorError::new(code::BACKUP_FAILED, "the node is running", "use --config instead of --data")
             }
-            error => unreadable(data, &error),
+            error => unreadable_store_error(data, &error),
         })?;
         return take_backup(Source::Stopped(data, store), options, &options.to).await?.check(&options.to);
     }
     let config = NodeConfig::load(&options.config)?;
     let Some(keep) = options.keep else {
         let at = wall();
-        // A rotation never falls back to a stopped node, whose stale copies would displace the older backups.
+        // Only a one-off backup falls back to a stopped node's store. In a rotation, repeated copies of the same stale
+        // data would displace the older backups.
         let source = match RawStore::open(&config.data) {
             Ok(store) => Source::Stopped(&config.data, store),
             Err(OpenError::Locked(_)) => Source::Running(&config),
             Err(_) if !config.data.join("store").exists() => Source::Running(&config),
-            Err(error) => return Err(unreadable(&config.data, &error)),
+            Err(error) => return Err(unreadable_store_error(&config.data, &error)),
         };
         let omitted = take_backup(source, options, &options.to).await?;
         let path = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
@@ -105,7 +106,8 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
         backup_status::record_attempt(&config.data, Err(failure));
     }
     let completeness = result?.check(&path);
-    // Older backups may have the only copy of a missing attachment. The bound keeps the disk from filling up.
+    // Keep twice as many backups if this one is incomplete, because older ones may have the only copy of a missing
+    // attachment. The limit still keeps the disk from filling up.
     let keep = if completeness.is_ok() { keep } else { keep.saturating_mul(2) };
     let pruned = rotation::prune(&options.to, usize::from(keep), &path);
     let dir = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
@@ -128,7 +130,9 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
     }
     let (data, identity) = match &source {
         Source::Running(config) => (config.data.as_path(), bootstrap::load(config)?.0),
-        Source::Stopped(data, _) => (*data, Identity::load(data).map_err(|error| unreadable(data, &error))?),
+        Source::Stopped(data, _) => {
+            (*data, Identity::load(data).map_err(|error| unreadable_store_error(data, &error))?)
+        }
     };
     let vault = Vault::new(|context| identity.derive_key(context));
     let name = to.file_name().and_then(|name| name.to_str());
@@ -145,7 +149,7 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
                 receive(config, &identity, &bootstrap::read_token(data)?, &temp_dir, options.recordings).await?
             }
             Source::Stopped(_, store) => offline::write(store, (data, &identity), &temp_dir, options.recordings)
-                .map_err(|reason| unreadable(data, &reason))?,
+                .map_err(|reason| unreadable_store_error(data, &reason))?,
         };
         if options.recordings && omitted.skipped_no_space > 0 {
             return Err(backup_error("there is not enough disk space for the recordings".to_owned()));
@@ -184,7 +188,7 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
     Ok(omitted)
 }
 
-/// Files that a backup lacks, although its rows refer to them.
+/// Counts of the files that a backup's rows refer to but that the backup does not contain.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OmittedFiles {
     /// Attachments that no reachable node has.
@@ -243,7 +247,7 @@ fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     file.sync_all()
 }
 
-fn unreachable(config: &NodeConfig, reason: impl std::fmt::Display) -> OperatorError {
+fn unreachable_node_error(config: &NodeConfig, reason: impl std::fmt::Display) -> OperatorError {
     let what = format!("the node is unreachable: {reason}");
     let error = OperatorError::new(code::BACKUP_FAILED, what, "start the node, or specify another node file");
     OperatorError {
@@ -267,22 +271,23 @@ async fn request(
     let request = agent
         .get(format!("{scheme}://{address}{}{query}", ops::backup()))
         .header("Authorization", format!("Bearer {token}"));
-    // The timeouts of ureq would also limit the download, which may take hours.
+    // Time out the request here, because ureq's own timeouts would also limit the download, which may take hours.
     let (sender, response) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || drop(sender.send(request.call())));
     let Ok(Ok(response)) = tokio::time::timeout(limits::BACKUP_STALL_MAX, response).await else {
-        return Err(unreachable(config, "the request timed out"));
+        return Err(unreachable_node_error(config, "the request timed out"));
     };
-    let (head, mut body) = response.map_err(|error| unreachable(config, error))?.into_parts();
+    let (head, mut body) = response.map_err(|error| unreachable_node_error(config, error))?.into_parts();
     if head.status.is_success() {
         return Ok(body);
     }
-    let ErrorBody { error } = body.read_json().map_err(|_| unreachable(config, head.status))?;
+    let ErrorBody { error } = body.read_json().map_err(|_| unreachable_node_error(config, head.status))?;
     let message = format!("{}: {}", error.code, error.what);
     Err(OperatorError::from_error(code::BACKUP_FAILED, &message, error.next.unwrap_or_default()))
 }
 
-/// Makes a body readable with a stall timeout. A broken download ends early, and so lacks its final frame.
+/// Pipes the blocking response body into an async reader, so that reads can time out. A failed download appears as an
+/// early EOF, which the caller detects by the missing final frame.
 fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
     let (sender, receiver) = pipe::pipe()?;
     let mut sender = File::from(sender.into_blocking_fd()?);
@@ -299,7 +304,7 @@ async fn receive(
     with_recordings: bool,
 ) -> Result<(Manifest, OmittedFiles), OperatorError> {
     let body = request(config, identity, token, with_recordings).await?;
-    let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
+    let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable_node_error(config, error))?);
     let result = write_frames(&mut stream, dir).await;
     result.map_err(|reason| {
         let next = "check the node's log and retry";

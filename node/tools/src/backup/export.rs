@@ -20,7 +20,7 @@ pub(crate) struct ExportedState {
     rows: u64,
 }
 
-/// A state machine that wakes no actors.
+/// Creates a state machine for offline use, which wakes no actors.
 pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
     let (state, machine) = crate::offline_machine();
     #[cfg(debug_assertions)]
@@ -29,7 +29,7 @@ pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
 }
 
 /// Writes all rows to the new file `path`.
-pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<ExportedState, String> {
+pub(crate) fn write_rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<ExportedState, String> {
     let unwritable = |reason: std::io::Error| format!("{}: {reason}", path.display());
     let (state, mut machine) = machine();
     machine.restore(replay.rows(as_of));
@@ -44,14 +44,14 @@ pub(crate) fn rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<Exported
 }
 
 impl ExportedState {
-    /// A manifest without files.
+    /// Builds a manifest for this state, with an empty file list.
     pub(crate) fn manifest(&self, cluster: &str, name: &str, node: u64) -> Manifest {
         Manifest {
             format: FORMAT,
             cluster: cluster.to_owned(),
             name: name.to_owned(),
             node,
-            // A restored cluster continues the log index, from which ids derive. It can start in any term.
+            // A restored cluster must continue from the log index, because ids derive from it. The term is arbitrary.
             position: CopyPosition { term: 1, leader: node, index: self.meta.index },
             state_hash: hex::encode(self.meta.hash),
             feature_level: self.meta.feature_level,

@@ -41,7 +41,8 @@ pub(crate) struct LaterState {
     /// A [`digest`] of each customer's key.
     customers: Vec<[u8; 8]>,
     dnc: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// The contact count of each pre-existing task that is finished or being dialled.
+    /// The contact count of each task that already existed in the restored state, and is finished or being dialled in
+    /// the later one.
     contacted: BTreeMap<TaskId, usize>,
 }
 
@@ -58,7 +59,7 @@ fn digest(key: &[u8]) -> [u8; 8] {
     blake3::hash(key).as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
-fn contacts(task: &Task) -> usize {
+fn contact_count(task: &Task) -> usize {
     task.attempts.len() + usize::from(task.call().is_some() || task.response.message.is_some())
 }
 
@@ -67,8 +68,8 @@ impl LaterState {
         Self { since, ..Self::default() }
     }
 
-    /// Reads the newest intact sibling backup of `from`. Newer ones may be corrupt, which may be why this one is being
-    /// restored.
+    /// Reads the later state from the newest intact backup in the same parent directory as `from`. Corrupt backups are
+    /// skipped, since they may be the reason for restoring an older one.
     pub(crate) fn from_sibling_backup(from: &Path, restored: &Manifest) -> Self {
         let siblings = std::fs::read_dir(from.join("..")).into_iter().flatten().flatten();
         let mut newer: Vec<(u64, PathBuf)> = Vec::new();
@@ -136,7 +137,7 @@ impl LaterState {
             Table::Task => {
                 let task = decode_row::<Task>(value).filter(|task| task.id.index() <= self.since);
                 let task = task.filter(|task| !task.state.is_open() || task.is_in_progress());
-                self.contacted.extend(task.map(|task| (task.id, contacts(&task))));
+                self.contacted.extend(task.map(|task| (task.id, contact_count(&task))));
             }
             Table::Audit => {
                 self.deletions.visit_audit(self.since, key, value);
@@ -162,7 +163,8 @@ impl LaterState {
         Ok(())
     }
 
-    /// Compares with the restored rows in the file `rows`, which are as of the time `as_of`.
+    /// Compares the later state with the restored rows, and returns the changes to carry over. `rows` is the file of
+    /// restored rows, and `as_of` is their time.
     pub(crate) fn carry_over(
         mut self,
         (rows, as_of): (&Path, &str),
@@ -182,8 +184,9 @@ impl LaterState {
                     Table::Task => {
                         if let Some(task) = decode_row::<Task>(value).filter(|task| task.state.is_open()) {
                             dialled.insert(task.number);
-                            // A task that was only dropped since is restored, as the drop may be the mistake to undo.
-                            let is_repeat = |later: &usize| task.call().is_some() || *later > contacts(&task);
+                            // A task that was dropped later without a new contact stays open, because the drop may be
+                            // the mistake that this restore undoes.
+                            let is_repeat = |later: &usize| task.call().is_some() || *later > contact_count(&task);
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
                                 closed += 1;
                                 let reason = "contacted after the restored time".to_owned();
@@ -218,13 +221,14 @@ impl LaterState {
 }
 
 impl CarryOver {
-    /// Entries are copied as rows, to keep their date and author. Commands then close the open tasks that they block.
+    /// Adds the later do-not-call entries. They are copied as rows to keep their date and author, and commands then
+    /// close the open tasks that they block.
     fn add_dnc(&mut self, entries: BTreeMap<Vec<u8>, Vec<u8>>, dialled: &BTreeSet<E164>, since: u64) -> io::Result<()> {
         let mut blocking: BTreeMap<_, Vec<NewOptOut>> = BTreeMap::new();
         for (key, value) in entries {
             let mut row: OptOut =
                 decode_row(&value).ok_or_else(|| io::Error::other("cannot decode a later do-not-call entry"))?;
-            // The new cluster reuses the ids of later calls.
+            // Drop references to later calls, because the new cluster will reuse their ids.
             row.call = row.call.filter(|call| call.index() <= since);
             self.rows.push((Table::OptOut, (key, encode_row(&row))));
             if dialled.contains(&row.number) {

@@ -73,12 +73,12 @@ fn checksum(manifest: &Manifest) -> String {
     blake3::hash(&text).to_hex().to_string()
 }
 
-fn damaged(path: &Path, what: impl Into<String>) -> OperatorError {
+fn damaged_backup_error(path: &Path, what: impl Into<String>) -> OperatorError {
     let next = "this backup is incomplete or corrupt; use another one";
     OperatorError::new(code::BACKUP_DAMAGED, what, next).at(path.display().to_string())
 }
 
-fn too_new(path: &Path, what: String) -> OperatorError {
+fn too_new_error(path: &Path, what: String) -> OperatorError {
     let next = "restore it with the Strowger version listed in the manifest, or newer";
     OperatorError::new(code::BACKUP_FORMAT, what, next).at(path.display().to_string())
 }
@@ -121,7 +121,7 @@ impl Manifest {
         if manifest.feature_level > FEATURE_LEVEL {
             let level = manifest.feature_level;
             let what = format!("feature level {level} is newer than {FEATURE_LEVEL}");
-            return Err(too_new(&dir.join(FILE_NAME), what));
+            return Err(too_new_error(&dir.join(FILE_NAME), what));
         }
         Ok(manifest)
     }
@@ -129,19 +129,21 @@ impl Manifest {
     /// Reads the manifest, whether or not this version can read the rows.
     pub(crate) fn read_any_level(dir: &Path) -> Result<Self, OperatorError> {
         let path = dir.join(FILE_NAME);
-        let file = File::open(&path).map_err(|error| damaged(&path, format!("incomplete backup: {error}")))?;
-        let text = std::io::read_to_string(file.take(BYTES_MAX)).map_err(|error| damaged(&path, error.to_string()))?;
+        let file =
+            File::open(&path).map_err(|error| damaged_backup_error(&path, format!("incomplete backup: {error}")))?;
+        let text = std::io::read_to_string(file.take(BYTES_MAX))
+            .map_err(|error| damaged_backup_error(&path, error.to_string()))?;
         let probe = serde_json::from_str::<FormatProbe>(&text);
-        let probe = probe.map_err(|error| damaged(&path, error.to_string()))?;
+        let probe = probe.map_err(|error| damaged_backup_error(&path, error.to_string()))?;
         if probe.manifest.format > FORMAT {
             let what = format!("backup format {} is newer than {FORMAT}", probe.manifest.format);
-            return Err(too_new(&path, what));
+            return Err(too_new_error(&path, what));
         }
         let manifest_file: ManifestFile =
-            serde_json::from_str(&text).map_err(|error| damaged(&path, error.to_string()))?;
+            serde_json::from_str(&text).map_err(|error| damaged_backup_error(&path, error.to_string()))?;
         let manifest = manifest_file.manifest;
         if checksum(&manifest) != manifest_file.blake3 {
-            return Err(damaged(&path, "checksum mismatch"));
+            return Err(damaged_backup_error(&path, "checksum mismatch"));
         }
         Ok(manifest)
     }
@@ -171,11 +173,11 @@ impl FileHash {
         let mut parts = Path::new(&self.path).components();
         let path = dir.join(&self.path);
         if !parts.all(|part| matches!(part, Component::Normal(_))) {
-            return Err(damaged(&path, "path is outside the backup directory"));
+            return Err(damaged_backup_error(&path, "path is outside the backup directory"));
         }
-        let found = Self::compute(dir, &self.path).map_err(|error| damaged(&path, error.to_string()))?;
+        let found = Self::compute(dir, &self.path).map_err(|error| damaged_backup_error(&path, error.to_string()))?;
         if found != *self {
-            return Err(damaged(&path, "checksum mismatch"));
+            return Err(damaged_backup_error(&path, "checksum mismatch"));
         }
         Ok(())
     }

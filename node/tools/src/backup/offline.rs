@@ -1,4 +1,5 @@
-//! A backup from the data directory of a stopped node. Its store is only read; unapplied log entries are applied in memory.
+//! Takes a backup from the data directory of a stopped node. The store is not modified; unapplied log entries are
+//! applied in memory.
 
 use std::path::Path;
 
@@ -29,11 +30,11 @@ pub(crate) fn write(
     let to_message = |error: std::io::Error| error.to_string();
     let replay = catch_up(node, NodeId(identity.node))?;
     let rows = dir.join("rows");
-    let exported = export::rows(&replay, AsOf::Applied, &rows)?;
+    let exported = export::write_rows(&replay, AsOf::Applied, &rows)?;
     let mut files = BackupFiles::new(dir).map_err(to_message)?;
     files.completed.push(FileHash::compute(dir, "rows").map_err(to_message)?);
     for id in &exported.blobs {
-        // `BlobStore::read` would delete a corrupt file.
+        // Read the file directly, because `BlobStore::read` would delete it if it is corrupt.
         let content = std::fs::read(BlobStore::new(data.join("blobs")).path(*id)).ok();
         let content = content.filter(|content| *blake3::hash(content).as_bytes() == id.0);
         files.begin(format!("blobs/{}", hex::encode(id.0))).map_err(to_message)?;
@@ -94,7 +95,7 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
     Ok(replay)
 }
 
-/// Returns how many are missing or corrupt.
+/// Copies the attachments into the pack file. Returns the number that are missing or corrupt.
 fn copy_attachments(
     data: &Path,
     attachment_files: &[AttachmentFile],
@@ -117,7 +118,7 @@ fn copy_attachments(
     Ok(missing)
 }
 
-/// Returns the number of intact samples.
+/// Copies the intact chunks of a recording. Returns the number of samples copied.
 fn copy_audio(store: &Store, id: RecordingId, files: &mut BackupFiles<'_>) -> Result<u64, String> {
     files.target = WriteTarget::Message(id);
     let (mut samples, mut padding) = (0, 0);

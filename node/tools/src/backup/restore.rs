@@ -92,7 +92,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     let old_key = read_key(options, &rows)?;
-    let losses = missing_files::in_snapshot(&manifest, from).map_err(failed)?;
+    let losses = missing_files::in_snapshot(&manifest, from).map_err(restore_error)?;
     missing_files::accept(options, code::BACKUP_DAMAGED, &losses)?;
     let mut later = match options.erased {
         Some(_) => LaterState::after(manifest.position.index),
@@ -111,17 +111,17 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         }
     }
     let later = select_later(options, &manifest, later)?;
-    restore_blobs(&manifest, from, &config.data).map_err(failed)?;
-    attachments::restore(&manifest, from, &config.data).map_err(failed)?;
+    restore_blobs(&manifest, from, &config.data).map_err(restore_error)?;
+    attachments::restore(&manifest, from, &config.data).map_err(restore_error)?;
     // The audio cannot be decrypted without the old key.
     let samples = match old_key {
-        Some(_) => voicemail::restore(&manifest, from, &config.data).map_err(failed)?,
+        Some(_) => voicemail::restore(&manifest, from, &config.data).map_err(restore_error)?,
         None => SampleCounts::new(),
     };
     bootstrap_cluster(&config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
-/// A verified state, whose audio is in the data directory.
+/// A verified backup state whose audio has already been copied to the data directory.
 struct Restored {
     manifest: Manifest,
     /// Path of the rows file.
@@ -132,7 +132,7 @@ struct Restored {
     old_key: Option<SealKey>,
 }
 
-pub(crate) fn failed(error: impl std::fmt::Display) -> OperatorError {
+pub(crate) fn restore_error(error: impl std::fmt::Display) -> OperatorError {
     OperatorError::from_error(code::RESTORE_FAILED, &error, "empty the data directory and retry, or use another backup")
 }
 
@@ -161,7 +161,7 @@ fn select_later(
 /// Bootstraps the new cluster. The last step of every restore.
 fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
-    let failed = |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
+    let failed = |error: &dyn std::fmt::Display| restore_error(error).at(config.data.display().to_string());
     let identity = identity::new(&manifest.name, config.id, bootstrap::cluster_address(config));
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
@@ -226,7 +226,7 @@ fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[St
     }
 }
 
-/// `lost` counts the passwords that could not be decrypted.
+/// Prints the operator's next steps. `lost` is the number of passwords that could not be decrypted.
 fn print_next_steps(lost: u64) {
     if lost > 0 {
         eprintln!(
@@ -244,27 +244,27 @@ fn print_next_steps(lost: u64) {
     );
 }
 
-fn wrong_key(file: &Path, what: impl ToString) -> OperatorError {
+fn wrong_key_error(file: &Path, what: impl ToString) -> OperatorError {
     let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
     OperatorError::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
 }
 
 /// Returns the backup key and its text form.
 fn read_key_file(file: &Path) -> Result<(SealKey, String), OperatorError> {
-    let text = std::fs::read_to_string(file).map_err(|error| wrong_key(file, error))?;
+    let text = std::fs::read_to_string(file).map_err(|error| wrong_key_error(file, error))?;
     let text = text.trim_start_matches('\u{feff}').trim();
-    let key = SealKey::parse(text).ok_or_else(|| wrong_key(file, "not a backup key"))?;
+    let key = SealKey::parse(text).ok_or_else(|| wrong_key_error(file, "not a backup key"))?;
     Ok((key, text.to_owned()))
 }
 
-/// The key of the backup's cluster; `None` with `--without-key`, or `--check` without a key.
+/// Reads and checks the backup key. Returns `None` with `--without-key`, or with `--check` if no key is given.
 fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, OperatorError> {
     match &options.key {
         Some(file) => {
             let (key, _) = read_key_file(file)?;
-            match key_matches(&key, rows).map_err(|error| wrong_key(file, error))? {
+            match key_matches(&key, rows).map_err(|error| wrong_key_error(file, error))? {
                 true => Ok(Some(key)),
-                false => Err(wrong_key(file, "the key belongs to another cluster")),
+                false => Err(wrong_key_error(file, "the key belongs to another cluster")),
             }
         }
         None if options.without_key || options.check => Ok(None),
@@ -285,7 +285,8 @@ fn key_matches(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
             key.opens_secret(name, value)
         }
         Table::Recording => {
-            // Recordings from a cluster restored without its key have no key, so no backup key decrypts them.
+            // Skip recordings with an empty audio key. They come from an earlier `--without-key` restore, and no backup
+            // key decrypts them.
             let row = decode_row::<RecordingRow>(value).filter(|row| !row.key.is_empty());
             is_encrypted |= row.is_some();
             row.is_some_and(|row| key.opens_recording(row.id, &row.key))
@@ -295,8 +296,8 @@ fn key_matches(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
     Ok(decrypts || !is_encrypted)
 }
 
-/// Creates the data directory. Rejects a non-empty one unless its node has never run, since `strowgerd init` creates
-/// one along with the node file.
+/// Creates or empties the data directory. A non-empty one is accepted only if its node has never run, because
+/// `strowgerd init` creates such a directory along with the node file.
 fn prepare_data_dir(data: &Path) -> Result<(), OperatorError> {
     let dir = data.display().to_string();
     let target_error = |what: &str| {

@@ -52,8 +52,8 @@ fn ivr_session(from: TimeMs, to: TimeMs, choice: &str) -> IvrSession {
     }
 }
 
-/// Callers who check an order in the IVR and hang up: one for every eight queue calls.
-pub(super) fn self_service(rng: &mut StdRng, queued: &[SyntheticCall], callers: &[String]) -> Vec<SyntheticCall> {
+/// Generates calls in which the caller checks an order in the IVR and hangs up, one for every eight queue calls.
+pub(super) fn self_service_calls(rng: &mut StdRng, queued: &[SyntheticCall], callers: &[String]) -> Vec<SyntheticCall> {
     let calls = queued.iter().step_by(8).zip(callers).map(|(other, from)| {
         let mut call = new_call(from.clone(), IVR_NUMBER, other.at.plus(45_000), rng.random_range(25_000..60_000));
         call.details = Some(SyntheticDetails {
@@ -73,8 +73,9 @@ pub(super) fn route_through_ivr(call: &mut SyntheticCall) {
     }
 }
 
-/// Adds a call for each attempt, shifted to the agent's next idle slot as in call blending.
-pub(super) fn dial(
+/// Adds an outbound call for each of a lead's dial attempts. Each is delayed until the agent is next idle, as in call
+/// blending, and dropped if it no longer fits into the shift.
+pub(super) fn add_campaign_calls(
     rng: &mut StdRng,
     site: &Site,
     shifts: &[Shift],
@@ -126,7 +127,7 @@ pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], las
             let end = call.ended_at().0;
             busy.extend([(call.left_at().0, end, AgentState::Talking), (end, end + WRAP_MS, AgentState::WrapUp)]);
         }
-        // A break begins after the current call.
+        // Sort by end time, so that a break that overlaps a call starts when that call ends.
         busy.sort_by_key(|(_, to, _)| *to);
         let ends = busy.into_iter().flat_map(|(from, to, state)| [(from, AgentState::Ready), (to, state)]);
         let mut from = shift.work.start;
@@ -155,7 +156,7 @@ pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], las
     spans
 }
 
-/// The statistics of breaks and chats.
+/// Generates the interval statistics for breaks and chats.
 pub(super) fn interval_counters(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subject, TimeMs, StatsCounters)> {
     let mut intervals = Vec::new();
     for shift in shifts {
@@ -166,7 +167,7 @@ pub(super) fn interval_counters(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subj
                 counters.record_pause(BREAK, STATS_INTERVAL_MS);
                 intervals.push((Subject::Agent(shift.agent.into()), at, counters));
             } else if rng.random_bool(0.15) {
-                let mut counters = chat(rng);
+                let mut counters = chat_counters(rng);
                 intervals.push((Subject::ChannelAgent(Medium::Chat, shift.agent.into()), at, counters.clone()));
                 counters.record(StatsEvent::Entered);
                 intervals.push((Subject::ChannelQueue(Medium::Chat, "main".into()), at, counters));
@@ -176,7 +177,7 @@ pub(super) fn interval_counters(rng: &mut StdRng, shifts: &[Shift]) -> Vec<(Subj
     intervals
 }
 
-fn chat(rng: &mut StdRng) -> StatsCounters {
+fn chat_counters(rng: &mut StdRng) -> StatsCounters {
     let wait_ms: u64 = rng.random_range(2_000..20_000);
     let mut counters = StatsCounters {
         offers: 1,

@@ -1,6 +1,7 @@
-//! Synthetic history for the sample site: shifts, and the calls that a queue with these shifts would have had.
+//! Synthetic history for the sample site: agent shifts, and queue calls simulated against those shifts.
 //!
-//! Yesterday is busy and short-staffed, so that it breaches the service level target. A canary ran in the days before.
+//! Yesterday is busy and short-staffed, so that it breaches the service level target. The five days before it include a
+//! canary release of an IVR flow.
 
 use std::num::NonZeroU16;
 use std::ops::Range;
@@ -24,9 +25,9 @@ use super::business_history::Business;
 use super::company::Company;
 use super::reviews::{self, Dialogue};
 
-/// Enough for a forecast's backtest.
+/// The length of the history in days, which is enough to backtest a forecast.
 const DAYS: i32 = 42;
-/// Shifts are imported for the history and this many days ahead.
+/// The number of future days for which shifts are imported, in addition to the past ones.
 const SHIFT_DAYS: i32 = 7;
 const HOUR_MS: u64 = 3_600_000;
 /// Mean calls per hour from 08:00.
@@ -41,7 +42,7 @@ pub(super) const WRAP_MS: u64 = 10_000;
 const RETRIES: u32 = 5;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// An agent's day.
+/// An agent's working hours and lunch break on one day.
 pub(super) struct Shift {
     pub agent: &'static str,
     pub work: Range<u64>,
@@ -72,10 +73,10 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
         }
         // A separate RNG keeps the queue's calls and reviews independent of the other activity.
         let mut activity_rng = StdRng::seed_from_u64(1_000 + u64::from(offset.unsigned_abs()));
-        calls.extend(activity::self_service(&mut activity_rng, &calls, &callers));
+        calls.extend(activity::self_service_calls(&mut activity_rng, &calls, &callers));
         let mut leads = business.leads(TimeMs(opens));
         for lead in &mut leads {
-            activity::dial(&mut activity_rng, site, &shifts, lead, &mut calls);
+            activity::add_campaign_calls(&mut activity_rng, site, &shifts, lead, &mut calls);
         }
         calls.sort_by_key(SyntheticCall::ended_at);
         for call in &mut calls {
@@ -128,7 +129,7 @@ fn queue_calls(
     callers: &[String],
     shifts: &[Shift],
 ) -> Vec<SyntheticCall> {
-    let mut calls = arrivals(rng, opens, volume, callers);
+    let mut calls = generate_arrivals(rng, opens, volume, callers);
     assign_agents(rng, &mut calls, shifts);
     for call in calls.iter_mut().step_by(2).filter(|_| (-6..-1).contains(&offset)) {
         (call.to, call.canary) = ("4077".to_owned(), Some(("ask-number".to_owned(), rng.random_bool(0.3))));
@@ -136,7 +137,8 @@ fn queue_calls(
     calls
 }
 
-/// Retries while the new cluster settles. A conflict means that an earlier attempt was committed.
+/// Uploads one day of history, retrying while the new cluster starts up. A 409 on a retry means that an earlier attempt
+/// was committed.
 async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
     let mut retries = 0;
     loop {
@@ -149,7 +151,7 @@ async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
     }
 }
 
-/// 08:00 on a day relative to today, and that day's volume.
+/// Returns the opening time (08:00) and the call volume in percent of the day `offset` days from today.
 fn opening_time_and_volume(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
     let day = now.date().checked_add(Span::new().days(offset)).ok()?;
     let opens = day.at(8, 0, 0, 0).to_zoned(now.time_zone().clone()).ok()?;
@@ -179,7 +181,7 @@ fn roster(now: &Zoned) -> Vec<Value> {
 
 /// Approximately Poisson arrivals. Each call abandons when the caller's patience runs out, unless [`assign_agents`]
 /// finds an agent first.
-fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Vec<SyntheticCall> {
+fn generate_arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Vec<SyntheticCall> {
     const SLOTS: u64 = 120;
     let mut calls = Vec::new();
     for (hour, rate) in (0..).zip(HOURLY_CALLS) {
@@ -196,7 +198,7 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
     calls
 }
 
-/// First come, first served, by the agent who has been idle longest.
+/// Assigns calls in arrival order, each to the agent who has been idle longest.
 fn assign_agents(rng: &mut StdRng, calls: &mut [SyntheticCall], shifts: &[Shift]) {
     let mut idle_since: Vec<u64> = shifts.iter().map(|shift| shift.work.start).collect();
     for call in calls {

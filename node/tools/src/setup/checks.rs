@@ -151,13 +151,13 @@ fn check_ports(config: &NodeConfig) -> Check {
     Check::new(Outcome::Failed, detail)
 }
 
-fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
+fn unit_setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
     let mut lines = unit.lines();
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
 }
 
 fn check_capabilities(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Check {
-    if let Some(capabilities) = unit.and_then(|unit| setting(unit, "AmbientCapabilities")) {
+    if let Some(capabilities) = unit.and_then(|unit| unit_setting(unit, "AmbientCapabilities")) {
         return Check::new(Outcome::Passed, format!("the service has {capabilities}"));
     }
     let is_loopback = config.listen.address.is_loopback();
@@ -174,7 +174,7 @@ fn check_capabilities(config: &NodeConfig, unit: Option<&str>, owner: Option<Own
 }
 
 fn check_open_files(unit: Option<&str>) -> Check {
-    if let Some(limit) = unit.and_then(|unit| setting(unit, "LimitNOFILE")) {
+    if let Some(limit) = unit.and_then(|unit| unit_setting(unit, "LimitNOFILE")) {
         return Check::new(Outcome::Passed, format!("the service's limit is {limit}"));
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
@@ -206,11 +206,11 @@ mod tests {
     #[test]
     fn packaged_unit_sets_capabilities_and_file_limit() {
         let unit = include_str!("../../../../packaging/dist/system/strowgerd.service");
-        let capabilities = setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
+        let capabilities = unit_setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
         assert!(capabilities.contains("CAP_NET_ADMIN") && capabilities.contains("CAP_NET_RAW"));
-        let limit = setting(unit, "LimitNOFILE").and_then(|limit| limit.parse().ok());
+        let limit = unit_setting(unit, "LimitNOFILE").and_then(|limit| limit.parse().ok());
         assert!(limit.is_some_and(|limit: usize| limit >= fd_limit::LIMIT_RECOMMENDED));
-        assert_eq!(setting(unit, "Limit"), None);
+        assert_eq!(unit_setting(unit, "Limit"), None);
     }
 
     #[test]

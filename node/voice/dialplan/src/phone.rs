@@ -1,7 +1,8 @@
 //! Parses and validates free-form phone numbers, for imports and edits.
 //!
-//! Live calls use [`numbering::e164`], which does not validate. Parsing starts from its result, so that a stored number
-//! matches its caller ID. Only lengths are enforced: ranges are allocated faster than the metadata is updated.
+//! Live calls use [`numbering::e164`], which does not validate. The parser builds on the same function, so that a
+//! stored number matches the caller ID of calls from it. Only the length is validated, not the number range, because
+//! new ranges are allocated faster than the metadata is updated.
 
 mod metadata;
 mod plan;
@@ -20,11 +21,12 @@ use crate::numbering;
 
 /// Ample for a number with a label and an extension; longer text is rejected without parsing.
 const TEXT_BYTES_MAX: usize = 256;
-/// More digits after a number are a second number, not an extension.
+/// Maximum length of an extension. A longer suffix is taken to be a second phone number.
 const EXTENSION_DIGITS_MAX: usize = 6;
 /// Nearly all national numbers are at most this long, even where the plan allows more.
 const NATIONAL_DIGITS_MAX: usize = 11;
-/// Fewer digits are more likely a truncated national number than one that lost its plus.
+/// Minimum length at which digits may be read as an international number with a missing `+`. Anything shorter is more
+/// likely a truncated national number.
 const LOST_PLUS_DIGITS_MIN: usize = 11;
 
 enum Invalid {
@@ -58,28 +60,29 @@ fn parse_text(numbering: &Numbering, input: &str) -> Result<E164, Invalid> {
     let normalised = text::normalise(input);
     let written = text::extract_number(&normalised)?;
     let whole = resolve(numbering, written);
-    // A German `-801` is part of the number; a Chinese one is an extension.
+    // A hyphenated suffix such as `-801` is part of the number in Germany but an extension in China, so try the whole
+    // text first.
     if whole.as_ref().is_ok_and(|number| is_plausible(*number)) {
         return whole;
     }
-    before_extension(numbering, written, whole.is_ok()).map_or(whole, Ok)
+    parse_without_extension(numbering, written, whole.is_ok()).map_or(whole, Ok)
 }
 
-/// The number before a hyphenated extension.
-fn before_extension(numbering: &Numbering, written: &str, whole_is_possible: bool) -> Option<E164> {
+/// Parses the text as a complete number followed by a hyphenated extension, and returns the number.
+fn parse_without_extension(numbering: &Numbering, written: &str, whole_is_possible: bool) -> Option<E164> {
     let (head, extension) = written.rsplit_once('-')?;
     let number = resolve(numbering, head).ok()?;
     let digits = digits_of(number);
     let (plan, national) = plan::split(&digits)?;
     let last_group = head.bytes().rev().take_while(u8::is_ascii_digit).count();
-    // A grouped head may only look like a local number, as in `1-202-555-010`.
+    // The text before the last hyphen may be a truncated number that merely looks complete, as in `1-202-555-010`.
     let is_complete =
         last_group >= DIGITS_MIN || (!whole_is_possible && numbering::strip_separators(head)?.ends_with(national));
     let has_valid_lengths = national.len() >= plan.typical_length && extension.trim().len() <= EXTENSION_DIGITS_MAX;
     (is_complete && has_valid_lengths).then_some(number)
 }
 
-/// Resolves digits and separators by the site's numbering.
+/// Converts digits with optional separators to a validated E.164 number, using the site's dialling rules.
 fn resolve(numbering: &Numbering, written: &str) -> Result<E164, Invalid> {
     let digits = numbering::strip_separators(written).filter(|digits| !digits.is_empty());
     let digits = digits.ok_or(Invalid::Syntax)?;
@@ -121,7 +124,8 @@ fn lacks_area(numbering: &Numbering, digits: &str) -> bool {
         && !numbering::is_fully_qualified(numbering, digits)
 }
 
-/// Reads digits as international if they are ungrouped, or their first group is a country code.
+/// Interprets the digits as an international number with a missing `+`, provided that they have no separators or their
+/// first group is a country code.
 fn restore_plus(written: &str, digits: &str) -> Option<E164> {
     let (plan, national) = plan::split(digits)?;
     let first_group = written.bytes().take_while(u8::is_ascii_digit).count();

@@ -1,8 +1,9 @@
 //! Detects that a sender has restarted its sequence numbers or timestamps without changing its SSRC, as SBCs do when
 //! they switch the media source.
 //!
-//! A late packet is behind in both numbers, so a packet that is behind in only one proves a restart. When both are
-//! behind, consecutive packets prove it (RFC 3550 A.1).
+//! A reordered packet is behind in both sequence number and timestamp, so a packet that is behind in only one of them
+//! indicates a restart. If both are behind, a restart is assumed only after several such packets in sequence (RFC 3550
+//! A.1).
 
 use crate::rtp::Packet;
 
@@ -10,7 +11,8 @@ use crate::rtp::Packet;
 pub(crate) const MISORDER_MAX: i16 = 100;
 /// The longest plausible run of lost packets (RFC 3550 A.1).
 const DROPOUT_MAX: u16 = 3_000;
-/// Consecutive old packets that prove a restart, beyond and within [`MISORDER_MAX`].
+/// How many consecutive old packets indicate a restart: `PROBATION_FAR` if they are more than [`MISORDER_MAX`] behind,
+/// otherwise `PROBATION_NEAR`.
 const PROBATION_FAR: u8 = 2;
 const PROBATION_NEAR: u8 = 5;
 /// Samples in the shortest packet (2.5 ms of Opus).
@@ -34,7 +36,7 @@ impl Continuity {
         let step = packet.sequence.wrapping_sub(self.highest) as i16;
         let is_restart = self.ssrc != Some(packet.ssrc)
             || step.unsigned_abs() > DROPOUT_MAX
-            || (is_audio && self.contradicts(packet))
+            || (is_audio && self.is_timestamp_inconsistent(packet))
             || (step < 0 && self.ends_probation(packet.sequence, step));
         if is_restart {
             (self.ssrc, self.audio) = (Some(packet.ssrc), None);
@@ -53,8 +55,9 @@ impl Continuity {
         self.restarts
     }
 
-    /// True if neither loss nor reordering explains both numbers of an audio packet.
-    fn contradicts(&self, packet: &Packet<'_>) -> bool {
+    /// True if an audio packet's sequence number and timestamp are inconsistent in a way that neither loss nor
+    /// reordering explains.
+    fn is_timestamp_inconsistent(&self, packet: &Packet<'_>) -> bool {
         self.audio.is_some_and(|(sequence, timestamp)| {
             let samples = packet.timestamp.wrapping_sub(timestamp) as i32;
             match packet.sequence.wrapping_sub(sequence) as i16 {

@@ -1,5 +1,5 @@
-//! Thousands of DTMF digits at 2 % packet loss. With telephone events (RFC 4733) each is reported exactly once, even
-//! after relaying; in-band, nearly all are.
+//! Tests with thousands of DTMF digits at 2 % packet loss. Digits sent as telephone events (RFC 4733) must each be
+//! reported exactly once, even after relaying. Of in-band digits, nearly all must be detected.
 //!
 //! No sockets are used: packets are built as a phone would send them and fed to the receivers directly.
 
@@ -51,7 +51,7 @@ struct Press {
 }
 
 /// Random digits, a fifth of which repeat the previous one.
-fn presses(rng: &mut Rng, count: usize, shortest_ms: u32) -> Vec<Press> {
+fn generate_presses(rng: &mut Rng, count: usize, shortest_ms: u32) -> Vec<Press> {
     let mut code = 0;
     let press = |_| {
         if rng.below(5) > 0 {
@@ -116,11 +116,11 @@ fn phone_packets(presses: &[Press]) -> Vec<TestPacket> {
 }
 
 /// The digits that our receiver reports.
-fn received(packets: &[TestPacket], start: Instant) -> String {
+fn received_digits(packets: &[TestPacket], start: Instant) -> String {
     let (mut receiver, mut digits) = (DigitReceiver::default(), String::new());
     let mut last = Duration::ZERO;
     for packet in packets {
-        // As the worker does between packets.
+        // Run the timeout check, as the worker does between packets.
         while last + limits::HOUSEKEEPING_INTERVAL < packet.offset {
             last += limits::HOUSEKEEPING_INTERVAL;
             let late = receiver.expire(start + last);
@@ -162,7 +162,7 @@ fn apply_loss(packets: Vec<TestPacket>, rng: &mut Rng) -> Vec<TestPacket> {
 }
 
 /// The packets as relayed to the bridged peer.
-fn relayed(packets: &[TestPacket], start: Instant) -> Vec<TestPacket> {
+fn relay_packets(packets: &[TestPacket], start: Instant) -> Vec<TestPacket> {
     let mut outgoing = OutgoingStream::new(1, 65_000, 5);
     let relay = |packet: &TestPacket| {
         let audio = packet.event.is_none();
@@ -182,7 +182,7 @@ fn relayed(packets: &[TestPacket], start: Instant) -> Vec<TestPacket> {
 }
 
 /// The packets that our own sender generates for these digits.
-fn generated(presses: &[Press], start: Instant) -> Vec<TestPacket> {
+fn generate_packets(presses: &[Press], start: Instant) -> Vec<TestPacket> {
     let (mut sender, mut outgoing) = (DigitSender::default(), OutgoingStream::new(1, 65_000, 5));
     let (mut packets, mut offset) = (Vec::new(), Duration::ZERO);
     for press in presses {
@@ -213,14 +213,14 @@ fn generated(presses: &[Press], start: Instant) -> Vec<TestPacket> {
 #[test]
 fn ten_thousand_events_are_reported_once_despite_loss() {
     let (mut rng, start) = (Rng::new(4_733), Instant::now());
-    let presses = presses(&mut rng, 10_000, 40);
+    let presses = generate_presses(&mut rng, 10_000, 40);
     let expected = digit_string(&presses);
     let arrived = apply_loss(phone_packets(&presses), &mut rng);
-    assert!(received(&arrived, start) == expected, "from a phone");
+    assert!(received_digits(&arrived, start) == expected, "from a phone");
     // The peer's network loses packets too.
-    let forwarded = apply_loss(relayed(&arrived, start), &mut rng);
+    let forwarded = apply_loss(relay_packets(&arrived, start), &mut rng);
     assert!(naive_digits(&forwarded) == expected, "relayed to another party");
-    let sent = apply_loss(generated(&presses, start), &mut rng);
+    let sent = apply_loss(generate_packets(&presses, start), &mut rng);
     assert!(naive_digits(&sent) == expected, "generated locally");
     let count = presses.len();
     println!("{count} digits received, relayed and generated: each reported once");
@@ -266,7 +266,7 @@ fn is_subsequence(digits: &str, pressed: &str) -> bool {
 
 fn check_inband_detection(count: usize) {
     let mut rng = Rng::new(23);
-    let presses = presses(&mut rng, count, 80);
+    let presses = generate_presses(&mut rng, count, 80);
     let (expected, audio) = (digit_string(&presses), tone_audio(&presses));
     assert!(detect(&audio, || false) == expected, "without losses");
     let digits = detect(&audio, || rng.is_lost());

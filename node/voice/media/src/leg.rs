@@ -111,10 +111,11 @@ pub(crate) struct Leg {
     continuity: Continuity,
     reception: ReceptionStats,
     transit: TransitClock,
-    /// The sequence step of the last packet, and the network delay of the last audio.
+    /// `step` is the last packet's sequence number minus the highest before it. `delay` is the network delay of the
+    /// last audio packet.
     step: i32,
     delay: Duration,
-    /// Packets that were too late to relay. The peer sees them as lost, not as withheld.
+    /// Packets that arrived too late to relay. They leave a sequence gap in the peer's stream, like lost packets.
     pub(crate) stale_dropped: u64,
     outgoing: OutgoingStream,
     srtp: Option<Box<SrtpSession>>,
@@ -222,7 +223,7 @@ impl Leg {
             // Opus frames are 10, 20, 40 or 60 ms long.
             media.ptime_ms = (media.ptime_ms / 20 * 20).max(10);
         }
-        let previous = self.media.map_or(media.codec, |previous| previous.codec);
+        let previous = self.media.map_or(media.codec, |media| media.codec);
         if previous.clock_rate() != media.codec.clock_rate() {
             // A new clock rate needs a new SSRC (RFC 7160 §4).
             self.replace_stream();
@@ -249,7 +250,7 @@ impl Leg {
         } else if moved || !expected || self.received_at.is_none() {
             self.received_at = Some(now);
         }
-        // Missing audio does not apply to fax: one side may be silent for as long as the other sends.
+        // `AudioMissing` does not apply to fax: one side may be silent for as long as the other sends.
         if (!media.receive || media.fax) && std::mem::take(&mut self.audio_missing) {
             sink.emit(Event::AudioResumed { leg: self.key });
         }
@@ -271,7 +272,7 @@ impl Leg {
         self.outgoing = new_stream(sequence::after(self.outgoing.sequence()));
     }
 
-    /// Ticks between two frames that we originate.
+    /// The interval between locally generated frames, in ticks.
     pub(crate) fn frame_ticks(&self) -> u64 {
         u64::from(self.media.map_or(20, |media| media.ptime_ms) / 5)
     }
@@ -530,10 +531,14 @@ impl Leg {
         }
     }
 
-    /// Sends the frame that is due, from the first available of DTMF, playback, the mix and comfort noise. Without a
-    /// known address, playback advances unsent so that it ends on time; before the caller's ACK, it waits. `due` is the
-    /// tick time, slightly before `now`. Timestamps follow `due`, the sampling instant, however late the frame is sent
-    /// (RFC 3550 §5.1).
+    /// Sends the frame that is due. Its source is, in order of priority, DTMF, playback, a voice bot, the mix, comfort
+    /// noise or a keepalive.
+    ///
+    /// If the far end's address is unknown, playback advances without being sent, so that it ends on time. It does not
+    /// start before the caller's ACK.
+    ///
+    /// `due` is the tick time, slightly before `now`. Timestamps follow `due`, the sampling instant, however late the
+    /// frame is sent (RFC 3550 §5.1).
     pub(crate) fn tick(
         &mut self,
         due: Instant,

@@ -1,14 +1,15 @@
 //! Resamples to 8 kHz with a polyphase windowed-sinc low-pass filter.
 //!
-//! The ratio is exact (8000/rate in lowest terms), so a clip neither drifts nor beats.
+//! The ratio is exact (8000/rate in lowest terms), so there is no timing drift and there are no beat artefacts.
 
 use crate::clip::SAMPLE_RATE;
 
 /// Zero crossings of the sinc on each side; more make the edge of the pass band steeper.
 const CROSSINGS: f64 = 16.0;
-/// Pass band as a fraction of half the lower rate: leaves room for the filter's slope.
+/// The pass band as a fraction of the lower rate's Nyquist frequency. The rest is the filter's transition band.
 const PASS_BAND: f64 = 0.92;
-/// Maximum filter phases. No real sample rate needs more: its common divisor with 8 kHz would be too small.
+/// Maximum filter phases. A sample rate needs more only if its greatest common divisor with 8 kHz is very small, which
+/// is not the case for any rate in common use.
 const PHASES_MAX: u32 = 320;
 const RATE_MIN: u32 = 4_000;
 const RATE_MAX: u32 = 192_000;
@@ -19,7 +20,7 @@ pub(crate) fn is_supported(rate: u32) -> bool {
 
 /// One-pass reference implementation of [`Resampler`].
 #[cfg(test)]
-fn to_8000(samples: &[f32], rate: u32) -> Vec<i16> {
+fn resample_to_8khz(samples: &[f32], rate: u32) -> Vec<i16> {
     if rate == SAMPLE_RATE {
         return samples.iter().map(|sample| to_i16(*sample)).collect();
     }
@@ -194,7 +195,7 @@ mod tests {
     fn level_and_frequency_are_preserved_at_common_rates() {
         for rate in [11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000, 96_000] {
             assert!(is_supported(rate));
-            let out = to_8000(&sine(rate, 440.0, 0.5), rate);
+            let out = resample_to_8khz(&sine(rate, 440.0, 0.5), rate);
             assert!((3_999..=4_000).contains(&out.len()), "{rate}");
             let expected = sine(8_000, 440.0, 0.5);
             let worst = out.iter().zip(&expected).skip(400).take(3_200);
@@ -208,7 +209,7 @@ mod tests {
     fn chunked_resampling_matches_one_pass() {
         for rate in [4_000, 8_000, 11_025, 44_100, 48_000, 192_000] {
             let input = sine(rate, 440.0, 0.3);
-            let expected = to_8000(&input, rate);
+            let expected = resample_to_8khz(&input, rate);
             for size in [1, 100, 1_152, 100_000] {
                 let mut resampler = Resampler::new(rate);
                 for chunk in input.chunks(size) {
@@ -223,10 +224,10 @@ mod tests {
     #[test]
     fn frequencies_above_nyquist_are_removed() {
         for hz in [4_600.0, 6_000.0, 15_000.0] {
-            let out = to_8000(&sine(48_000, hz, 0.5), 48_000);
+            let out = resample_to_8khz(&sine(48_000, hz, 0.5), 48_000);
             assert!(rms(&out) < 10.0, "{hz} Hz leaks at {}", rms(&out));
         }
-        let level = rms(&to_8000(&sine(48_000, 3_000.0, 0.5), 48_000));
+        let level = rms(&resample_to_8khz(&sine(48_000, 3_000.0, 0.5), 48_000));
         assert!((level - 7_071.0).abs() < 80.0, "{level}");
     }
 }

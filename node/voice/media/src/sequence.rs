@@ -1,15 +1,15 @@
 //! Initial sequence numbers of outgoing streams.
 //!
-//! Some receivers ignore a change of SSRC and discard packets that are behind the last one, modulo 2^16. Every stream
-//! of a leg therefore starts ahead of the previous one, by less than half of the range. After a failover, it is enough
-//! to know that stream's quadrant: the top two bits of its sequence number.
+//! Some receivers ignore a change of SSRC and discard packets that are behind the last one, modulo 2^16. Every new
+//! stream of a leg therefore starts ahead of the previous one, by less than half of the range. To do this after a
+//! failover, the new node needs only the previous stream's quadrant: the top two bits of its sequence number.
 //!
-//! No stream starts just before the wrap, where early losses would desynchronise SRTP's rollover counter (RFC 3711
-//! §3.3.1).
+//! No stream starts just before the wraparound, because losing its first packets would desynchronise SRTP's rollover
+//! counter (RFC 3711 §3.3.1).
 
 const QUADRANT_SHIFT: u32 = 14;
-/// Packets by which a checkpoint may lag, and the minimum distance from an initial sequence number to the wrap: 82 s at
-/// 20 ms.
+/// A safety margin in packets (82 s at 20 ms). It is both how far the checkpointed quadrant may lag behind the stream,
+/// and the minimum distance from an initial sequence number to the wraparound.
 const MARGIN: u16 = 4_096;
 
 /// The quadrant of a sequence number, from 0 to 3.
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_start_is_ahead_and_clear_of_the_wrap() {
+    fn initial_sequence_number_advances_and_avoids_wraparound() {
         for last in 0..=u16::MAX {
             let stale = quadrant(last.wrapping_sub(MARGIN));
             for start in [after(last), after_failover(stale), after_failover(quadrant(last))] {

@@ -1,6 +1,6 @@
-//! Benchmarks parsing and complete calls. `calls` runs a minimal B2BUA between a caller and a callee on loopback, and
-//! reports the combined CPU time of all three endpoints, including kernel time. The B2BUA accounts for two of the four
-//! legs measured.
+//! Benchmarks parsing and complete calls. The `bench_calls` group runs a minimal B2BUA between a caller and a callee on
+//! loopback, and reports the combined CPU time of all three endpoints, including kernel time. The B2BUA accounts for
+//! two of the four legs measured.
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
@@ -37,7 +37,7 @@ fn invite() -> Vec<u8> {
     .into_bytes()
 }
 
-fn parsing(c: &mut Criterion) {
+fn bench_parsing(c: &mut Criterion) {
     let bytes = invite();
     c.bench_function("parse an INVITE", |b| b.iter(|| parse(black_box(&bytes)).unwrap()));
     let Ok(Message::Request(request)) = parse(&bytes) else {
@@ -66,25 +66,25 @@ struct Side {
     address: SocketAddr,
 }
 
-fn side() -> (Side, UnboundedReceiver<IncomingInvite>) {
+fn start_endpoint() -> (Side, UnboundedReceiver<IncomingInvite>) {
     let (sender, receiver) = unbounded_channel();
     let endpoint = Endpoint::start(EndpointConfig::new([1; 32]), Arc::new(Inbox(sender)));
     let address = endpoint.bind(IpAddr::V4(Ipv4Addr::LOCALHOST), 0, None).unwrap().udp;
     (Side { endpoint, address }, receiver)
 }
 
-fn token() -> LegToken {
+fn next_token() -> LegToken {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     LegToken { index: NEXT.fetch_add(1, Ordering::Relaxed), n: 0, epoch: 1 }
 }
 
 type Events = UnboundedReceiver<(LegToken, LegEvent)>;
 
-fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
+fn place_call(from: &Side, to: SocketAddr) -> (Leg, Events) {
     let (sender, events) = unbounded_channel();
     let flow = Flow::udp(from.address, to);
     let spec = InviteSpec {
-        token: token(),
+        token: next_token(),
         target: Uri::from_address(Some("x"), to),
         flow,
         route: Vec::new(),
@@ -104,7 +104,7 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
 fn accept(invite: IncomingInvite) -> (Leg, Events) {
     let (sender, events) = unbounded_channel();
     invite.trying();
-    (invite.accept(token(), channel_sink(sender)).unwrap(), events)
+    (invite.accept(next_token(), channel_sink(sender)).unwrap(), events)
 }
 
 async fn wait_for(events: &mut Events, expected: fn(&LegEvent) -> bool) {
@@ -115,10 +115,10 @@ async fn wait_for(events: &mut Events, expected: fn(&LegEvent) -> bool) {
     }
 }
 
-async fn one_call(caller: &Side, b2bua: &Side, callee: SocketAddr, inboxes: &mut Inboxes) {
-    let (a, mut a_events) = call(caller, b2bua.address);
+async fn run_call(caller: &Side, b2bua: &Side, callee: SocketAddr, inboxes: &mut Inboxes) {
+    let (a, mut a_events) = place_call(caller, b2bua.address);
     let (in_leg, mut in_events) = accept(inboxes.b2bua.recv().await.unwrap());
-    let (out_leg, mut out_events) = call(b2bua, callee);
+    let (out_leg, mut out_events) = place_call(b2bua, callee);
     let (b, mut b_events) = accept(inboxes.callee.recv().await.unwrap());
     b.ring(180, None).unwrap();
     wait_for(&mut out_events, |e| matches!(e, LegEvent::Ringing)).await;
@@ -148,10 +148,11 @@ struct Inboxes {
     callee: UnboundedReceiver<IncomingInvite>,
 }
 
-fn calls(c: &mut Criterion) {
+fn bench_calls(c: &mut Criterion) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let (caller, b2bua, callee, mut inboxes) = runtime.block_on(async {
-        let ((caller, _caller_inbox), (b2bua, b2bua_inbox), (callee, callee_inbox)) = (side(), side(), side());
+        let ((caller, _caller_inbox), (b2bua, b2bua_inbox), (callee, callee_inbox)) =
+            (start_endpoint(), start_endpoint(), start_endpoint());
         let inboxes = Inboxes { b2bua: b2bua_inbox, callee: callee_inbox };
         (caller, b2bua, callee, inboxes)
     });
@@ -162,7 +163,7 @@ fn calls(c: &mut Criterion) {
             runtime.block_on(async {
                 let start = cpu_time();
                 for _ in 0..rounds {
-                    one_call(&caller, &b2bua, callee.address, &mut inboxes).await;
+                    run_call(&caller, &b2bua, callee.address, &mut inboxes).await;
                 }
                 cpu_time() - start
             })
@@ -171,5 +172,5 @@ fn calls(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, parsing, calls);
+criterion_group!(benches, bench_parsing, bench_calls);
 criterion_main!(benches);

@@ -1,4 +1,5 @@
-//! The side effects of agent, queue and trunk actors, on this node's SIP stack, store and cluster link.
+//! Implements the side effects of agent, queue and trunk actors, using this node's SIP stack, store and cluster
+//! connection.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -153,7 +154,14 @@ impl Effects for NodeEffects {
     fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64> {
         let (now, state) = (self.now(), self.shared.state.read());
         RollingStats(windows.clone())
-            .service(&state, std::slice::from_ref(queue), Span::HalfHour, now, &ActiveCallStarts::new(), &Unrestricted)?
+            .service_stats(
+                &state,
+                std::slice::from_ref(queue),
+                Span::HalfHour,
+                now,
+                &ActiveCallStarts::new(),
+                &Unrestricted,
+            )?
             .sl_permille
     }
 }

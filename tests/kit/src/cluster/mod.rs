@@ -98,8 +98,8 @@ impl Counter {
     }
 }
 
-/// An address that is free for both UDP and TCP. Each node gets its own loopback address, so that no other socket takes
-/// its port while it is closed.
+/// An address that is free for both UDP and TCP. Each node gets its own loopback IP address, so that no other socket
+/// can take its port while the node is stopped.
 pub fn free_address() -> SocketAddr {
     static NODES: AtomicU32 = AtomicU32::new(1);
     loop {
@@ -176,7 +176,7 @@ impl Drop for Node {
     }
 }
 
-pub fn founder(tune: impl Fn(&mut ClusterConfig)) -> Node {
+pub fn start_first_node(tune: impl Fn(&mut ClusterConfig)) -> Node {
     init_logging();
     let dir = tempfile::tempdir().expect("directory");
     let address = free_address();
@@ -186,7 +186,7 @@ pub fn founder(tune: impl Fn(&mut ClusterConfig)) -> Node {
     node
 }
 
-pub fn joiner(member: &Cluster) -> Node {
+pub fn prepare_joining_node(member: &Cluster) -> Node {
     let dir = tempfile::tempdir().expect("directory");
     let address = free_address();
     // An invitation is refused during an election.
@@ -202,9 +202,9 @@ pub fn joiner(member: &Cluster) -> Node {
 
 /// Starts a cluster of `count` voters.
 pub fn cluster_of(count: usize, tune: impl Fn(&mut ClusterConfig)) -> Vec<Node> {
-    let mut nodes = vec![founder(&tune)];
+    let mut nodes = vec![start_first_node(&tune)];
     for _ in 1..count {
-        let mut node = joiner(nodes[0].cluster());
+        let mut node = prepare_joining_node(nodes[0].cluster());
         node.open(&tune);
         nodes.push(node);
     }
@@ -238,7 +238,7 @@ pub fn write(cluster: &Cluster, command: &str) -> String {
     }
 }
 
-/// The call rows, once they match the CDR rows.
+/// The rows of the call table. Waits until they match the CDR table, which `Counter` writes identically.
 pub fn rows(cluster: &Cluster) -> BTreeMap<String, String> {
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     let rows = cluster.rows();

@@ -1,4 +1,4 @@
-//! These tests use JSON, which is also self-describing.
+//! Tests of the encoding compatibility checks. They use JSON, which is self-describing like the production encoding.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -204,7 +204,7 @@ fn panic_message(check: impl FnOnce()) -> String {
 }
 
 #[test]
-fn recording_cannot_extend_a_sealed_level() {
+fn sealed_listing_is_not_extended_in_record_mode() {
     for (before, after, name) in additions() {
         let dir = listing_dir(&before, 2);
         let message = panic_message(|| after.check_or_record(dir.path(), 2, true));

@@ -122,7 +122,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     }
     if state.has_level(3)
         && world.rng.chance_per_mille(100)
-        && let Some(command) = super::case_actions::work(world, node)
+        && let Some(command) = super::case_actions::report_job_result(world, node)
     {
         return Some(command);
     }
@@ -166,18 +166,20 @@ fn soon(rng: &mut Rng, now: TimeMs) -> TimeMs {
 fn submit_wrap_up(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Option<CrmChange> {
     let last = agent.desktop.last.as_ref()?;
     let marker = last.customer.as_ref().map_or("", |id| id.as_str());
-    // An offer's result is counted on the customer, whom an erasure may delete first.
+    // Report an offer result only if the customer is not being erased, because the result is counted on the customer's
+    // row, which the erasure may delete first.
     let is_retained = site::customer_in(marker).is_some_and(|n| !world.erasures.contains_key(&n));
     let has_offer = is_retained && has_offer(world, node, state, last.call);
     let may_opt_out = last.task.is_some() && world.oracle.may_opt_out(&world.plan);
     let (is_settling, rng) = (world.is_settling, &mut world.rng);
     let opts_out = may_opt_out && rng.chance_per_mille(30);
-    // On a predictive call, a machine outcome that arrives after wrap-up may legitimately exceed the abandon limit.
-    let may_mark =
+    // Predictive calls are never marked as answered by a machine. Doing so after wrap-up could legitimately push the
+    // abandon rate over its limit.
+    let may_mark_as_machine =
         state.has_level(3) && !is_settling && last.task.as_ref().is_some_and(|task| task.predictive_status.is_none());
     let outcome = if opts_out {
         site::DNC_OUTCOME
-    } else if may_mark && rng.chance_per_mille(200) {
+    } else if may_mark_as_machine && rng.chance_per_mille(200) {
         MACHINE_OUTCOME
     } else {
         *rng.pick(&site::OUTCOMES)?

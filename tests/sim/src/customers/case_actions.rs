@@ -37,7 +37,7 @@ pub fn extend(site: &mut Site) {
 }
 
 /// Reports a job result for a recent case's lookup, which may already be done.
-pub fn work(world: &mut World, node: u64) -> Option<Command> {
+pub fn report_job_result(world: &mut World, node: u64) -> Option<Command> {
     let cases: Vec<Case> = read_table(&world.nodes.get(&node)?.disk, Table::Case);
     let case = world.rng.pick(cases.rchunks(3).next()?)?;
     let run = case.actions.iter().find(|run| run.action == LOOKUP)?;
@@ -53,7 +53,7 @@ pub fn work(world: &mut World, node: u64) -> Option<Command> {
     Some(Command::Jobs(run.queue(), change))
 }
 
-/// Every run has either a result or a job, and a lookup completes at most once.
+/// Checks that every action run has either a result or a queued job, and that a lookup completes at most once.
 pub fn check(disk: &Disk, cases: &[Case]) -> Result<(), String> {
     for case in cases {
         let finished =

@@ -57,7 +57,7 @@ impl Replayer {
             let before = self.disk.get(*table, key);
             let decision = match table {
                 Table::Event => value.as_deref().and_then(event),
-                Table::Call => call(value.as_deref(), before.as_deref()),
+                Table::Call => changed_call_state(value.as_deref(), before.as_deref()),
                 Table::Cdr => value.as_deref().and_then(json_of::<CdrRow>),
                 Table::Interaction => value.as_deref().and_then(json_of::<Interaction>),
                 Table::Stats => changed_counters::<StatsRow>(value.as_deref(), before.as_deref()),
@@ -153,15 +153,15 @@ fn changed_fields(before: &Value, after: &Value) -> Value {
 }
 
 /// A call's desired state, if it has changed.
-fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
-    let desired_state = |bytes: &[u8]| decode_row::<CallRow>(bytes).map(|row| desired(&row));
+fn changed_call_state(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
+    let desired_state = |bytes: &[u8]| decode_row::<CallRow>(bytes).map(|row| desired_state_json(&row));
     let after = value.and_then(desired_state)?;
     let before = before.and_then(desired_state);
     (before.as_ref() != Some(&after)).then_some(after)
 }
 
 /// A call's stage, its participants, and the audio on each leg.
-fn desired(row: &CallRow) -> Value {
+fn desired_state_json(row: &CallRow) -> Value {
     let up = LegObserved { is_resumed: true, phase: LegPhase::Up, ..LegObserved::default() };
     let live = row.legs.iter().filter(|leg| leg.is_live());
     let observed =

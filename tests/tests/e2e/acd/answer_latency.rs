@@ -20,7 +20,7 @@ use strowger_tests::tone;
 const CALLERS: usize = 10;
 const ADVERT_HZ: u32 = 1_200;
 const AGENT_HZ: u32 = 2_700;
-/// The target is 200 ms in 99 of 100 calls. A busy test machine may take longer, but exceeding this limit is a failure.
+/// The hard limit for the test. The target is 200 ms in 99 of 100 calls, but a busy test machine may take longer.
 const LATENCY_LIMIT: Duration = Duration::from_secs(1);
 
 /// Audio counts as a pure tone if one frequency has this fraction of the energy. Speech has much less.
@@ -62,7 +62,7 @@ struct Sample {
 }
 
 /// Waits for this caller's next offer at the agents' device.
-fn offer(device: &Phone, caller: &str, index: usize) -> Call {
+fn wait_for_offer(device: &Phone, caller: &str, index: usize) -> Call {
     eventually(DEADLINE, "the caller is offered to an agent", || {
         let calls = device.calls();
         let mut offers = calls.into_iter().filter(|call| call.view().peer == caller);
@@ -81,7 +81,7 @@ fn measure_answer(
     let (phone, caller_hz) = caller;
     let call = phone.call(server, "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let offer = offer(device, phone.user(), round);
+    let offer = wait_for_offer(device, phone.user(), round);
     let caller_audio = call.audio();
     if matches!(queue_audio, QueueAudio::Announcement | QueueAudio::Advert) {
         call.wait(DEADLINE, |_| QueueAudio::Music.is_playing(&caller_audio)).expect("music after the greeting");

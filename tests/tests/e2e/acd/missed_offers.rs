@@ -11,8 +11,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
 const ALARM_CODE: &str = "SW0612";
-/// The cool-down before a missed caller is re-offered to the same agent, plus one offer. If nothing rings within this
-/// time, the paused agent gets no offers.
+/// Long enough for the cool-down before a missed caller is re-offered to the same agent, plus one offer. If the phone
+/// does not ring within this time, the paused agent is not getting offers.
 const QUIET_PERIOD: Duration = Duration::from_secs(8);
 
 /// Offers ring for two seconds, and an agent is paused after two consecutive misses.
@@ -37,7 +37,7 @@ fn phone(cluster: &Cluster, last_octet: u8, user: &str, hz: u32) -> Phone {
 
 fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
     let agents = cluster.any_api().list("/v1/agents")?;
-    let agent_id = |agent: &&Value| agent["id"].as_str().is_some_and(|agent_id| agent_id.ends_with(id));
+    let agent_id = |agent: &&Value| agent["id"].as_str().is_some_and(|text| text.ends_with(id));
     agents.iter().find(agent_id).cloned()
 }
 
@@ -51,7 +51,7 @@ fn command(cluster: &Cluster, arguments: &[&str]) {
 }
 
 /// Dials a feature code and waits for the confirmation and the PBX's BYE.
-fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
+fn dial_feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
     call.ended(DEADLINE).expect("the PBX hangs up");
@@ -167,7 +167,7 @@ fn missed_offers_pause_the_agent_until_feature_code() {
     cluster.restart(leader);
 
     println!("after the ready feature code, the agent is offered the first caller again");
-    feature_code(&first, cluster.service(2), "*14");
+    dial_feature_code(&first, cluster.service(2), "*14");
     let offer = first.incoming(calls_before + 1, DEADLINE).expect("offered again");
     assert_eq!(offer.view().peer, "5550010", "the caller kept the first position");
     assert_alarm_cleared(&cluster);
@@ -175,7 +175,8 @@ fn missed_offers_pause_the_agent_until_feature_code() {
     println!("after another miss, the caller is offered to the second agent only");
     command(&cluster, &["agent", "sign-in", "a2"]);
     let to_second = second.incoming(0, DEADLINE).expect("offered to the other agent");
-    // The second agent was free when the second caller's turn came; the first caller follows.
+    // The first caller is still ringing at the first agent, so this offer is for the second caller. The first caller is
+    // offered next.
     offer.ended(DEADLINE).expect("it rings out");
     to_second.answer();
     to_second

@@ -28,7 +28,7 @@ fn wait_state(api: &Api, id: &str, state: &str) {
 }
 
 /// Dials a feature code and hangs up as soon as the confirmation tone starts.
-fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
+fn dial_feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
     call.wait(DEADLINE, |_| call.audio().counts().received > 0).expect("a confirmation tone plays");
@@ -74,7 +74,7 @@ fn queue_call_lifecycle_with_two_agents() {
     call.wait(DEADLINE, |_| call.audio().detects_tone(MUSIC_HZ)).expect("the music continues");
 
     println!("the next agent is offered the caller and answers: bridged immediately");
-    feature_code(&second, cluster.service(1), "*11");
+    dial_feature_code(&second, cluster.service(1), "*11");
     let offer = second.incoming(1, DEADLINE).expect("offered to the other agent");
     offer.answer();
     offer.wait(DEADLINE, |_| offer.audio().detects_tone(440)).expect("the agent hears the caller");
@@ -84,20 +84,20 @@ fn queue_call_lifecycle_with_two_agents() {
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     wait_state(&api, "a2", "wrap_up");
     wait_state(&api, "a2", "ready");
-    feature_code(&second, cluster.service(1), "*12");
+    dial_feature_code(&second, cluster.service(1), "*12");
     wait_state(&api, "a2", "signed_out");
 
     println!("pause, ready and sign-out, by feature code and by CLI");
-    feature_code(&agent, cluster.service(0), "*13");
+    dial_feature_code(&agent, cluster.service(0), "*13");
     wait_state(&api, "a1", "paused");
-    feature_code(&agent, cluster.service(0), "*14");
+    dial_feature_code(&agent, cluster.service(0), "*14");
     wait_state(&api, "a1", "ready");
     for (verb, state) in [("pause", "paused"), ("ready", "ready"), ("sign-out", "signed_out"), ("sign-in", "ready")] {
         let (code, _, err) = cluster.command(&["agent", verb, "a1"]);
         assert_eq!(code, 0, "agent {verb}: {err}");
         wait_state(&api, "a1", state);
     }
-    feature_code(&agent, cluster.service(0), "*12");
+    dial_feature_code(&agent, cluster.service(0), "*12");
     wait_state(&api, "a1", "signed_out");
 
     println!("an abandoned call is cleaned up");

@@ -29,7 +29,7 @@ fn start() -> Cluster {
 
 fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
     let agents = cluster.any_api().list("/v1/agents")?;
-    let agent_id = |agent: &&Value| agent["id"].as_str().is_some_and(|agent_id| agent_id.ends_with(id));
+    let agent_id = |agent: &&Value| agent["id"].as_str().is_some_and(|text| text.ends_with(id));
     agents.iter().find(agent_id).cloned()
 }
 

@@ -26,7 +26,8 @@ target = "extension:1002"
 record = "always"
 "#;
 
-/// A cluster with one recording of 440 Hz and 620 Hz, its id, and the phone of extension 1002.
+/// Starts a cluster and records one call, whose parties send 440 Hz and 620 Hz. Returns the cluster, the recording's
+/// id, and the phone of extension 1002.
 fn cluster_with_recording(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, String, Phone) {
     environment.push(("STROWGER__ARCHIVE__AFTER_DAYS".to_owned(), "0".to_owned()));
     let cluster = Cluster::sized_with_env(nodes, "basic.toml", |dir| {
@@ -133,9 +134,9 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
 #[test]
 fn local_copies_are_kept_until_the_archive_is_writable() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let [ratio, backup, key] = ["share", "backup", "key"].map(|name| dir.path().join(name));
+    let [archive_dir, backup, key] = ["share", "backup", "key"].map(|name| dir.path().join(name));
     let (mut cluster, id, _phone) =
-        cluster_with_recording(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), path_string(&ratio))]);
+        cluster_with_recording(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), path_string(&archive_dir))]);
     eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     let size = assert_plays(&cluster.api(1), &id);
     let backup_result = run_subcommand(
@@ -145,8 +146,8 @@ fn local_copies_are_kept_until_the_archive_is_writable() {
     );
     assert_eq!((backup_result.0, backup_result.2.as_str()), (0, ""));
 
-    std::fs::create_dir(&ratio).expect("writable directory");
-    let object = ratio.join(wait_archived(&cluster, &id));
+    std::fs::create_dir(&archive_dir).expect("writable directory");
+    let object = archive_dir.join(wait_archived(&cluster, &id));
     assert_eq!(assert_plays(&cluster.api(1), &id), size);
     eventually(DEADLINE, "the alarm clears", || (!has_alarm(&cluster)).then_some(()));
     std::fs::write(&object, "OggS").expect("writable directory");

@@ -146,7 +146,7 @@ fn destroy(cluster: &mut Cluster) {
 }
 
 /// The node that took the first base backup.
-fn first_writer(cluster: &Cluster) -> u64 {
+fn first_backup_node(cluster: &Cluster) -> u64 {
     let has_written =
         |node: &u64| cluster.log(*node).iter().any(|event| event.to_string().contains("base backup archived"));
     eventually(DEADLINE, "a base backup", || (1..=3).find(has_written))
@@ -167,7 +167,7 @@ fn point_in_time_restore_keeps_later_erasures_and_dnc_entries() {
     callee.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: Some(Duration::from_secs(2)) });
     caller.call(cluster.service(0), "4001").ended(DEADLINE).expect("the callee hangs up");
     leave_message(&caller, &cluster);
-    let writer = first_writer(&cluster);
+    let writer = first_backup_node(&cluster);
     let timeline = files(&offsite.path("archive")).remove(0).join("1");
     eventually(DEADLINE, "the audio is archived", || (files(&timeline.join("audio")).len() == 2).then_some(()));
     let recording = cluster.command_list(&["recording", "list"]).remove(0);
@@ -290,7 +290,7 @@ fn stopped_node_is_backed_up_even_if_its_next_entry_panics() {
         &["1 later erasures and 1 later do-not-call"],
     );
 
-    // The first entry of a restored node is not applied yet, and cannot be quarantined.
+    // The restored node has not applied its first log entry yet, and a panic in that entry cannot be quarantined.
     let mut backup = binaries::strowgerd();
     backup.env("STROWGER_PANIC_POINT", "command Refounded").args([
         "backup",
@@ -352,7 +352,7 @@ fn three_disks_destroyed_under_load_are_restored_from_s3() {
     let mut cluster = Cluster::start_with_env("queue_figures.toml", |_| offsite.environment.clone());
     let _store = SeaweedFs::start(&binary, &offsite.path("archive"));
     offsite.save_key(&cluster);
-    let writer = first_writer(&cluster);
+    let writer = first_backup_node(&cluster);
     let agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060))).pause(Duration::from_millis(200));
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
         .to(cluster.service(0), "4008")

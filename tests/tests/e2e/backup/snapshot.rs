@@ -273,7 +273,7 @@ fn write_large_customers(path: &Path, from: u64, rng: &mut SeededRng) {
 
 #[test]
 #[ignore = "make test-long PART=size; needs 50 GB of disk, or GIGABYTES=N"]
-fn gigabytes_are_backed_up_and_restored() {
+fn multi_gigabyte_store_is_backed_up_and_restored() {
     let gigabytes = std::env::var("GIGABYTES").ok();
     let gigabytes: u64 = gigabytes.and_then(|text| text.parse().ok()).unwrap_or(10);
     let mut first = SingleNode::bootstrap("");

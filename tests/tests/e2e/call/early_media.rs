@@ -82,7 +82,7 @@ impl Carrier {
 }
 
 #[test]
-fn ringback_covers_missing_early_media_and_dtmf_is_relayed() {
+fn local_ringback_plays_without_early_media_and_dtmf_is_relayed() {
     let cluster = Cluster::single_with("basic.toml", |directory| {
         let site = directory.join("basic.toml");
         std::fs::write(

@@ -73,7 +73,7 @@ fn assert_audio(roaming_call: &Call, desk: &Call, case: &str) {
 }
 
 #[test]
-fn audio_probes_and_bye_follow_a_phone_to_its_new_address() {
+fn audio_keepalives_and_bye_follow_a_phone_to_its_new_address() {
     let mut cluster = Cluster::start("basic.toml");
     let mut cases = vec![(Signal::Reinvite, false)];
     for signal in [Signal::Reinvite, Signal::Update, Signal::Register] {

@@ -38,8 +38,8 @@ fn await_success(cluster: &Cluster, script: &str) -> String {
     })
 }
 
-/// Prints the serial number of the SIP certificate, if it verifies against `ca_file`.
-fn handshake(service: SocketAddr, ca_file: &str) -> String {
+/// Returns a shell command that prints the serial number of the SIP certificate, if it verifies against `ca_file`.
+fn handshake_command(service: SocketAddr, ca_file: &str) -> String {
     format!(
         "timeout 10 openssl s_client -connect {}:5061 -CAfile {ca_file} -verify_return_error </dev/null >served \
          && openssl x509 -in served -noout -serial",
@@ -49,7 +49,7 @@ fn handshake(service: SocketAddr, ca_file: &str) -> String {
 
 fn assert_trusted_with(cluster: &Cluster, ca_file: &str) {
     for service in cluster.sip() {
-        await_success(cluster, &handshake(*service, ca_file));
+        await_success(cluster, &handshake_command(*service, ca_file));
     }
 }
 
@@ -59,7 +59,8 @@ fn start_calls(cluster: &Cluster) -> ConcurrentCalls {
     ConcurrentCalls::establish_across(cluster.sip(), vec![caller], device, 3_001, 6)
 }
 
-/// Retries, because a nonce goes stale when its service address moves.
+/// Waits until a phone can register at `node`. It retries, because a digest nonce goes stale when its service address
+/// moves.
 fn await_registration(cluster: &Cluster, node: u64) {
     let phone = Phone::new([127, 0, 0, 86].into(), "1002", &cluster.password("1002"), 440);
     eventually(DEADLINE, "the node accepts the SIP password", || {
@@ -72,7 +73,8 @@ fn term(cluster: &Cluster) -> Value {
     cluster.command_list(&["node", "list"])[0]["term"].clone()
 }
 
-/// Returns once each node's old connections have been replaced, which must not cause an election.
+/// Retires the old CA and waits until each node has replaced the connections that used it. Asserts that this causes no
+/// election.
 fn retire(cluster: &Cluster) {
     let before = term(cluster);
     cli(cluster, "ca retire");
@@ -98,7 +100,7 @@ fn ca_rotates_with_live_calls_and_a_node_crash() {
     await_success(&cluster, "strowger login https://127.0.0.2:443 --ca-file old.pem <admin.token");
     let calls = start_calls(&cluster);
 
-    let with_old_ca = handshake(cluster.service(0), "old.pem");
+    let with_old_ca = handshake_command(cluster.service(0), "old.pem");
     let serial = await_success(&cluster, &with_old_ca);
     assert_eq!(cli(&cluster, "certificate renew").matches("renewed").count(), 3);
     assert_ne!(await_success(&cluster, &with_old_ca), serial);

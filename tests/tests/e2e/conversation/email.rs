@@ -50,7 +50,7 @@ pub(crate) fn configure(cluster: &Cluster, sections: &str) {
     }
 }
 
-/// The Message-ID is derived from the first line of `text`.
+/// Builds a raw e-mail whose Message-ID is derived from the first line of `text`.
 pub(crate) fn mail(from: &str, headers: &str, text: &str) -> String {
     let id = text.lines().next().unwrap_or_default().replace(' ', "-");
     format!(
@@ -93,7 +93,7 @@ fn send(cluster: &Cluster, to: &str, text: &str) -> Value {
     post(cluster, "/v1/interactions", &body)
 }
 
-/// Waits for a result of `await_connector_check`'s connector check, and returns its detail.
+/// Waits until the `connectors` check of `strowger doctor` reports `result`, and returns the check's detail text.
 pub(crate) fn await_connector_check(cluster: &Cluster, result: &str) -> String {
     eventually(DEADLINE, &format!("connectors are {result}"), || {
         let checks: Vec<Value> = serde_json::from_str(&cluster.command(&["doctor", "--output", "json"]).1).ok()?;
@@ -112,14 +112,14 @@ fn mail_is_threaded_answered_and_sanitised() {
     replies_stay_in_their_conversation(&cluster, &provider);
     newsletter_replies_are_not_threaded_together(&cluster, &provider);
     delivery_failures_are_visible(&cluster, &provider);
-    content::broken_mail_blocks_nothing(&cluster, &provider);
+    content::malformed_mail_does_not_block_later_mail(&cluster, &provider);
     content::images_and_originals_are_served(&cluster, &provider);
     content::bodies_are_decoded_and_sanitised(&cluster, &provider);
-    campaign_mails_until_the_recipient_unsubscribes(&cluster, &provider);
+    campaign_sends_mail_until_recipient_unsubscribes(&cluster, &provider);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
-fn campaign_mails_until_the_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
+fn campaign_sends_mail_until_recipient_unsubscribes(cluster: &Cluster, provider: &Provider) {
     start_text_campaign(cluster, &["email=support", "subject=For {name}"], "E-Mail,Name\nLead@example.org,王伟\n");
     wait_for_task(cluster, "lead@example.org", |task| task["reached"] == true);
     let sent = provider.sent().into_iter().find(|message| field(message, "to").contains("lead@example.org"));
@@ -239,7 +239,7 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     provider.store("cur/NAME:2,S", mail("anna", "", "read elsewhere"));
     assert!(await_connector_check(&cluster, "wrong").contains("email:support IMAP is failing"));
 
-    // The next node needs the rotated refresh token.
+    // The node that takes over the connector must use the rotated refresh token.
     let actors = cluster.command_list(&["actor", "list"]);
     let actor = actors.iter().find(|actor| actor["kind"] == "connector").expect("listed");
     assert_eq!(actor["id"], "email:support");

@@ -1,4 +1,5 @@
-//! The appliance repair template, from the call to the station's scorecard, across a leader failure.
+//! The `appliance-repair` site template, from the customer's call to the repair station's scorecard. The leader is
+//! killed while a case action is being retried.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -28,7 +29,7 @@ fn cli(cluster: &Cluster, line: &str) -> String {
     out
 }
 
-/// The stock system, the parts supplier and the SMS gateway.
+/// Starts a mock HTTP backend that acts as the stock system, the parts supplier and the SMS gateway.
 fn start_backend() -> Receiver<Request> {
     let (sender, requests) = channel();
     serve_http(BACKEND, move |request| {
@@ -39,7 +40,7 @@ fn start_backend() -> Receiver<Request> {
     requests
 }
 
-/// Applies the template with its optional integrations, open around the clock.
+/// Applies the template with its optional integrations enabled and round-the-clock opening hours.
 fn apply_template(cluster: &Cluster) {
     cli(
         cluster,
@@ -79,8 +80,9 @@ fn send_dtmf_until<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duratio
     })
 }
 
-/// Returns the case that the call's outcome opens.
-fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
+/// Places a customer call that the agent wraps up with the outcome `repair`. Returns the id of the case that this
+/// outcome opens.
+fn place_repair_call(cluster: &Cluster, customer: &Phone) -> String {
     let agent = Phone::new(IpAddr::from([127, 0, 0, 65]), "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
     cli(cluster, "agent sign-in a1001");
@@ -128,7 +130,7 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
     let customer = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), CUSTOMER, "", 520);
     customer.set_policy(Policy::Ring);
     apply_template(&cluster);
-    let id = repair_call(&cluster, &customer);
+    let id = place_repair_call(&cluster, &customer);
     cli(&cluster, &format!("case assign {id} a1001"));
     cli(&cluster, &format!("appointment book {id} central next"));
     assert_eq!(wait_for_actions(&cluster, &id, "dispatch confirm")["step"], "Diagnose");

@@ -29,8 +29,8 @@ fn lookup_p99(label: &str, rng: &mut SeededRng, total: u64, find: impl Fn(u64)) 
 #[test]
 #[ignore = "make test-long PART=size; CUSTOMERS sets the size"]
 fn lookups_stay_fast_with_ten_million_customers() {
-    let total = std::env::var("CUSTOMERS").ok();
-    let total: u64 = total.map_or(10_000_000, |text| text.parse().expect("a number"));
+    let env_total = std::env::var("CUSTOMERS").ok();
+    let total: u64 = env_total.map_or(10_000_000, |text| text.parse().expect("a number"));
     let node = SingleNode::bootstrap("country = \"86\"\narea = \"10\"\n");
     let list = node.dir().join("customers.csv");
     let (started, mut next) = (Instant::now(), 1);
@@ -48,8 +48,8 @@ fn lookups_stay_fast_with_ten_million_customers() {
         let number = customers::number(n);
         let found = api.list(&format!("/v1/customers?number={number}"));
         assert_eq!(found.expect("a list")[0]["id"], customers::id(n));
-        let response = api.get(&format!("/v1/customers/{}", customers::id(n)));
-        assert_eq!(response.expect("a response").status, 200);
+        let number_p99 = api.get(&format!("/v1/customers/{}", customers::id(n)));
+        assert_eq!(number_p99.expect("a response").status, 200);
     };
     let by_name = |n: u64| {
         // A name prefix that a thousand other customers share.
@@ -59,15 +59,15 @@ fn lookups_stay_fast_with_ten_million_customers() {
         assert!(found.iter().any(|customer| customer["id"] == customers::id(n)), "{n}");
     };
     let mut rng = SeededRng::new(1);
-    let response = lookup_p99("by number, with the customer record", &mut rng, total, by_number);
-    let field = lookup_p99("by name prefix", &mut rng, total, by_name);
-    let memory = |field: &str| node.daemon().memory_kib(field).unwrap_or(0) / 1_024;
+    let number_p99 = lookup_p99("by number, with the customer record", &mut rng, total, by_number);
+    let name_p99 = lookup_p99("by name prefix", &mut rng, total, by_name);
+    let memory = |name_p99: &str| node.daemon().memory_kib(name_p99).unwrap_or(0) / 1_024;
     println!(
         "memory {} MiB, of which {} MiB anonymous; disk {} MiB",
         memory("VmRSS"),
         memory("RssAnon"),
         node.disk_mib().unwrap_or(0)
     );
-    assert!(response <= Duration::from_millis(5), "lookup by number took {response:?}");
-    assert!(field <= Duration::from_millis(50), "lookup by name took {field:?}");
+    assert!(number_p99 <= Duration::from_millis(5), "lookup by number took {number_p99:?}");
+    assert!(name_p99 <= Duration::from_millis(50), "lookup by name took {name_p99:?}");
 }

@@ -1,4 +1,5 @@
-//! Whether the screen pop precedes the INVITE, and how quickly a desktop command reaches the phone.
+//! Measures whether the screen pop reaches the agent before the INVITE, and how quickly a desktop command reaches the
+//! phone.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,7 +16,8 @@ const OFFERS: usize = 1_000;
 /// A desktop command must reach the phone within this time.
 const COMMAND_LATENCY_MAX_MS: f64 = 100.0;
 
-/// Simulates the agent desktop: like the web page, it reloads the desk after each event, from any node that responds.
+/// Simulates the agent desktop. Like the web page, it refetches `/v1/desk` after each event, from any node that
+/// responds.
 struct Screen {
     /// The id and time of each call's screen pop.
     pops: Arc<Mutex<Vec<(String, Instant)>>>,
@@ -31,7 +33,7 @@ impl Screen {
                 if stop.load(Ordering::Relaxed) {
                     return;
                 }
-                follow(api, &pops, &stop);
+                record_screen_pops(api, &pops, &stop);
                 // The web page also backs off before it reconnects.
                 std::thread::sleep(Duration::from_millis(20));
             }
@@ -51,8 +53,8 @@ impl Drop for Screen {
     }
 }
 
-/// Reloads the desk after each event from this node, for as long as it responds.
-fn follow(api: &Api, pops: &Mutex<Vec<(String, Instant)>>, stop: &AtomicBool) {
+/// Refetches `/v1/desk` after each event from this node and records new screen pops, until the node stops responding.
+fn record_screen_pops(api: &Api, pops: &Mutex<Vec<(String, Instant)>>, stop: &AtomicBool) {
     let Ok(mut events) = api.events("") else {
         return;
     };
@@ -144,8 +146,8 @@ fn screen_pop_arrives_before_the_phone_rings() {
         }
         ringing.answer();
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        // The queue answered the caller long ago, so that proves nothing. Until the agent's answer is committed, the
-        // hang-up command would decline the offer.
+        // The queue answers the caller before any agent does, so wait for the agent's state instead. Until the agent's
+        // answer is committed, the hang-up command would decline the offer.
         eventually(DEADLINE, "the agent is talking", || {
             let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
             (agent.json["state"] == "talking").then_some(())

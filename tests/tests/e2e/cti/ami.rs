@@ -28,7 +28,7 @@ const CALLER: &str = "+4940555777";
 fn ami_enforces_scopes_and_controls_calls() {
     let cluster = start();
     let phones = Phones::of(&cluster);
-    let mut admin = Client::login(follower(&cluster), cluster.token());
+    let mut admin = Client::login(follower_address(&cluster), cluster.token());
     check_scopes(&cluster, &phones, &mut admin);
     check_attended_transfers(&phones, &mut admin);
     admin.fails("Originate Channel=Local/1002@from-internal/n Exten=1001 Timeout=1", "Originate failed");
@@ -99,7 +99,7 @@ fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
     (Client::login(host, &token), token)
 }
 
-/// One transfer by AMI action, and one from the phone with a second call.
+/// Runs two attended transfers: one with the AMI `Atxfer` action, and one from the phone, with a second call and REFER.
 fn check_attended_transfers(phones: &Phones, admin: &mut Client) {
     for channels in [3, 4] {
         admin.take_log();
@@ -110,7 +110,7 @@ fn check_attended_transfers(phones: &Phones, admin: &mut Client) {
         if channels == 3 {
             admin.ok(&format!("Atxfer Channel={} Exten=1002#", dial["destchannel"]));
             admin.event("Hold channel=PJSIP/1001");
-            phones.ringing("1002").answer();
+            phones.wait_for_ringing("1002").answer();
             admin.event("DialEnd channel=PJSIP/1001 dialstatus=ANSWER");
         } else {
             let second = phones.desks[0].call(phones.server, "1002");
@@ -208,8 +208,8 @@ fn start() -> Cluster {
     })
 }
 
-/// A service address of a node that applies entries after the leader has confirmed them.
-fn follower(cluster: &Cluster) -> IpAddr {
+/// A service address held by a Raft follower, which applies log entries later than the leader.
+fn follower_address(cluster: &Cluster) -> IpAddr {
     cluster.sip().iter().rfind(|address| cluster.holder(**address) != cluster.leader()).expect("three nodes").ip()
 }
 
@@ -249,7 +249,7 @@ impl Phones {
         }
     }
 
-    fn ringing(&self, endpoint: &str) -> Call {
+    fn wait_for_ringing(&self, endpoint: &str) -> Call {
         let index = self.desks.iter().position(|desk| desk.user() == endpoint).unwrap_or(2);
         let (phone, seen) = (self.desks.get(index).unwrap_or(&self.carrier), &self.handled[index]);
         let call = eventually(DEADLINE, "it rings", || {
@@ -259,9 +259,9 @@ impl Phones {
         call
     }
 
-    /// Answers, waits for the bridge, and returns the DialEnd.
+    /// Answers the ringing phone, waits until the call is bridged, and returns the `DialEnd` event.
     fn answer(&self, client: &mut Client, endpoint: &str) -> Message {
-        let call = self.ringing(endpoint);
+        let call = self.wait_for_ringing(endpoint);
         client.event(&format!("Newstate channel=PJSIP/{endpoint} channelstate=5"));
         call.answer();
         client.event("BridgeEnter bridgenumchannels=2");

@@ -37,13 +37,13 @@ fn csta_holds_conferences_and_transfers_calls() {
     });
     assert!(third.wait_registered(DEADLINE));
     let mut client = Client::monitoring(cluster.service(0).ip(), cluster.token(), "1003");
-    hold_and_conference(&mut client, &phones);
-    ringing_target(&mut client, &phones[1], &phone(&cluster, 6));
-    transfers(&mut client, &phones);
+    check_hold_and_conference(&mut client, &phones);
+    check_transfer_and_conference_to_ringing_phone(&mut client, &phones[1], &phone(&cluster, 6));
+    check_transfers(&mut client, &phones);
     assert!(cluster.panics().is_empty());
 }
 
-fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
+fn check_hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     let call = make_call(client, "1004");
     let far = phones[1].calls().pop().expect("a call");
     client.fails("AnswerCall", &connection("callToBeAnswered", &call, "1003"), "noCallToAnswer");
@@ -70,7 +70,7 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
     assert!(far.ended(DEADLINE).is_some());
 }
 
-fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
+fn check_transfer_and_conference_to_ringing_phone(client: &mut Client, far: &Phone, target: &Phone) {
     target.set_policy(Policy::Ring);
     let call = make_call(client, "1004");
     let active = connection("activeCall", &call, "1003");
@@ -94,7 +94,7 @@ fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
     added.hang_up();
 }
 
-fn transfers(client: &mut Client, phones: &[Phone; 2]) {
+fn check_transfers(client: &mut Client, phones: &[Phone; 2]) {
     for mode in ["blind", "consult", "second call"] {
         let call = make_call(client, "1004");
         let far = phones[1].calls().pop().expect("a call");
@@ -201,14 +201,14 @@ fn check_sessions(cluster: &Cluster) {
     client.fails("ParkCall", "", "serviceNotSupported");
     client.fails("MakeCall", &tag("callingDevice", "1003"), "invalidParameterValue");
     assert!(client.ok("GetCSTAFeatures", "").contains("<singleStepTransfer>"));
-    filters_and_expiry(&mut client, session);
+    check_monitor_filters_and_session_expiry(&mut client, session);
 
     let mut unframed = Client::connect(host, None);
     unframed.stream.write_all(b"<MakeCall/>").expect("connected");
     assert_eq!(unframed.stream.read(&mut [0]).ok(), Some(0));
 }
 
-fn filters_and_expiry(client: &mut Client, session: String) {
+fn check_monitor_filters_and_session_expiry(client: &mut Client, session: String) {
     let filtered =
         monitor("1002") + &tag("requestedMonitorFilter", &tag("logicalDeviceFeature", &tag("agentLoggedOn", "true")));
     client.ok("MonitorStart", &filtered);

@@ -1,4 +1,5 @@
-//! The public DNS name: certificates from certbot and Pebble, and a browser behind NAT with coturn.
+//! Remote agents who connect through the public DNS name: certificates issued by certbot and Pebble, and calls to a
+//! browser behind NAT, with coturn as the TURN server.
 
 use std::fs;
 use std::net::IpAddr;
@@ -19,7 +20,7 @@ use crate::operations::http_proxy::{Server, apply, enter_namespace, run_ok, self
 
 const WEB: &str = "\n[web]\nname = \"pbx.example.com\"\n";
 
-/// Starts an ACME server with its DNS server, and writes its root to `root.pem`.
+/// Starts the Pebble ACME server and its test DNS server, and writes Pebble's root certificate to `root.pem`.
 fn start_pebble(cluster: &Cluster) -> [Server; 2] {
     let dir = cluster.site_dir();
     self_signed(&dir, "acme", "IP:127.0.0.1");
@@ -47,7 +48,7 @@ fn certbot(cluster: &Cluster, arguments: &str) -> String {
     fs::read_to_string(cluster.site_dir().join("le/live/pbx.example.com/cert.pem")).expect("issued")
 }
 
-fn await_served(cluster: &Cluster, certificate: &str) {
+fn await_certificate_served(cluster: &Cluster, certificate: &str) {
     for service in cluster.sip() {
         for port in [443, 5443] {
             let script = format!(
@@ -62,7 +63,8 @@ fn await_served(cluster: &Cluster, certificate: &str) {
     }
 }
 
-/// Clients that trust either CA reach the API, and the softphone is configured with the public name.
+/// Checks that the API is reachable by clients that trust either the public CA or the cluster's, and that the softphone
+/// is configured with the public name.
 fn assert_clients_connect(cluster: &Cluster) {
     let dir = cluster.site_dir();
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
@@ -107,7 +109,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
         &cluster,
         "certonly --standalone -d pbx.example.com --deploy-hook \"$HOOK\" --agree-tos -m ops@example.com --no-eff-email",
     );
-    await_served(&cluster, &first);
+    await_certificate_served(&cluster, &first);
     assert_clients_connect(&cluster);
     assert_bad_uploads_are_refused(&cluster);
 
@@ -122,7 +124,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     cluster.kill(3);
     let second = certbot(&cluster, "renew --force-renewal --no-random-sleep-on-renew");
     assert_ne!(first, second);
-    await_served(&cluster, &second);
+    await_certificate_served(&cluster, &second);
 
     // Makes the follower's key due for rotation by the time node 3 reconnects.
     let follower = 3 - cluster.leader();
@@ -134,7 +136,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     eventually(DEADLINE, "node 3 holds an address", || {
         cluster.sip().iter().copied().find(|service| cluster.holder(*service) == 3)
     });
-    await_served(&cluster, &second);
+    await_certificate_served(&cluster, &second);
     assert!(answered.view().ended.is_none());
     call.hang_up();
     answered.ended(DEADLINE).expect("the BYE arrives");
@@ -146,7 +148,8 @@ fn public_and_node_certificates_rotate_during_a_call() {
     eventually(DEADLINE, "the alarm clears", || (!has_alarm()).then_some(()));
 }
 
-/// The company router with port forwards for six service addresses, and the source NAT of the agent's home router.
+/// A shell script that simulates the company's router, with port forwards for six service addresses, and the source NAT
+/// of the agent's home router.
 const ROUTERS: &str = r#"
     for address in 203.0.113.5 198.51.100.7 198.51.100.9; do ip address add $address/32 dev lo; done
     sysctl -qw net.ipv4.conf.all.route_localnet=1

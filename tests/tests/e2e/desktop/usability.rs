@@ -17,7 +17,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::desktop::shift::{await_state, open_desktop};
 
 const LATENCY: Duration = Duration::from_secs(1);
-/// Records the page's commands, its completed desk state polls, and whether it ever reported an outage or failover.
+/// A browser script that records the commands that the page sends, how many desk state polls have completed, and
+/// whether the page ever reported an outage or failover.
 const OBSERVE: &str = "{ Object.assign(window, { commands: [], reads: 0, hadTrouble: false });
     const send = fetch;
     window.fetch = async (url, options) => {
@@ -52,8 +53,9 @@ fn caller() -> Phone {
     Phone::new([127, 0, 0, 71].into(), "01020000010", "", 620)
 }
 
-/// Types each key on its own, as the start of a text, and then whole sentences.
-fn assert_typing_is_inert(page: &mut Browser) {
+/// Asserts that stray typing sends no command and opens no dialog. Presses each key on its own first, then types whole
+/// sentences.
+fn assert_typing_triggers_nothing(page: &mut Browser) {
     page.eval("commands.length = 0");
     for key in " \nabcdefghijklmnopqrstuvwxyzAN123*+!#".chars() {
         page.press("Escape");
@@ -76,10 +78,10 @@ fn stray_typing_triggers_no_commands() {
     let (phone, caller) = (desk_phone(&cluster), caller());
     let mut page = open_desktop(&cluster, &chromium);
     page.eval(OBSERVE);
-    assert_typing_is_inert(&mut page);
+    assert_typing_triggers_nothing(&mut page);
     page.shortcut("i");
     await_state(&mut page, "Ready");
-    assert_typing_is_inert(&mut page);
+    assert_typing_triggers_nothing(&mut page);
 
     // The incoming call closes the dialog mid-typing, and focus returns to a button.
     page.eval("document.getElementById('do-help').focus()");
@@ -89,10 +91,10 @@ fn stray_typing_triggers_no_commands() {
     await_state(&mut page, "Ringing");
     page.press_each(" Ford\n");
     assert_eq!(page.eval("document.activeElement.blur(); commands"), json!([]));
-    assert_typing_is_inert(&mut page);
+    assert_typing_triggers_nothing(&mut page);
     phone.incoming(0, DEADLINE).expect("the phone rings").answer();
     await_state(&mut page, "On call");
-    assert_typing_is_inert(&mut page);
+    assert_typing_triggers_nothing(&mut page);
     page.eval("localStorage.setItem('shortcuts', 'single')");
     page.press("Escape");
     page.press("x");
@@ -105,7 +107,7 @@ fn stray_typing_triggers_no_commands() {
     visitor.send_message("Hello");
     page.click(".offered .go");
     page.click("#reply");
-    assert_typing_is_inert(&mut page);
+    assert_typing_triggers_nothing(&mut page);
     page.shortcut("o");
     page.wait_for_text_in(DEADLINE, "dialog", "open conversations (1)");
     page.press_each("ok, 1 moment\n");
@@ -131,7 +133,7 @@ fn slow_link_is_not_an_outage_and_still_fails_over() {
     await_true(&mut page, "reads >= 10");
     assert_eq!(page.eval("[commands, hadTrouble]"), json!([["agent_sign_in"], false]));
 
-    // A frozen node is the slower case, since it closes no connection.
+    // Freeze the node instead of killing it: its connections stay open, so the failure takes longer to detect.
     cluster.signal(1, Signal::SIGSTOP);
     let frozen_at = Instant::now();
     page.wait_for_text(DEADLINE, "Reconnected");

@@ -62,11 +62,11 @@ fn calls_in_every_state_survive_node_failure() {
     unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
 
     println!("one call is on hold");
-    let (holder, addresses) = (phone("1005", 440), phone("1006", 620));
-    addresses.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
+    let (holder, held_phone) = (phone("1005", 440), phone("1006", 620));
+    held_phone.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     let holding = holder.call(victim_address, "1006");
     assert!(holding.answered(DEADLINE), "{:?}", holding.view());
-    let held_call = addresses.incoming(0, DEADLINE).expect("the callee received the call");
+    let held_call = held_phone.incoming(0, DEADLINE).expect("the callee received the call");
     assert_eq!(holding.hold(), Some(200));
     held_call.wait(DEADLINE, |_| held_call.audio().detects_tone(MUSIC_HZ)).expect("music on hold");
 
@@ -212,13 +212,13 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
     const CALLS: u32 = 360;
     let cluster = Cluster::start("crowd.toml");
     let service = cluster.service(0);
-    // Call as a carrier, which is not challenged: SIPp treats a challenge from the new holder, after one from the old
-    // holder, as a rejection.
+    // Call as a carrier, which is not challenged for authentication. SIPp would treat a second challenge, from the
+    // address's new holder, as a rejection.
     let callers = Sipp::new("call", SocketAddr::new(loopback(61), 6_061))
         .to(service, "4008")
         .rows([String::from("+4930111222;100")])
         .calls(CALLS, 40)
-        // On a slow machine the rate falls, so that no call is shed as overload.
+        // Cap concurrency, so that on a slow machine the call rate falls and no call is shed as overload.
         .max_concurrent(12)
         .short_messages()
         .timeout(3 * DEADLINE)
@@ -244,18 +244,19 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
     assert!(all_answered.is_some(), "unanswered calls: {aborted:#?}");
 }
 
-/// Freezes a node's process for `pause` while it carries calls, two of which are hung up meanwhile. All others
-/// continue, no leg receives a burst of stale audio, and each call leaves one CDR.
+/// Freezes a node's process for `pause` while it carries calls, and hangs up two of them meanwhile. Checks that all
+/// other calls continue, that no leg receives a burst of stale audio, and that each call leaves one CDR.
 fn freeze_and_check(cluster: &mut Cluster, node: u64, pause: Duration) {
     const CALLS: usize = 12;
-    /// The most packets that a leg may receive in the first 100 ms. Fifteen are due in that time or were less than 200
-    /// ms old when the process resumed; a 4 s pause would leave a backlog of 200.
+    /// The most packets that a leg may receive in the first 100 ms after the process resumes. Fifteen are expected:
+    /// those due in that time, and those less than 200 ms old. Flushing the whole backlog of a 4 s pause would
+    /// send 200.
     const BURST_MAX: u64 = 40;
     let before = cluster.any_api().cdrs().expect("the CDRs").len();
     let mut active_calls = establish_calls(cluster, node, CALLS);
     cluster.signal(node, Signal::SIGSTOP);
-    // Their BYEs go unanswered until this node resumes or its calls fail over. Calls reach the device in any order, so
-    // the second one is found by its caller ID.
+    // Hang up one call from each side. The BYEs go unanswered until this node resumes or its calls fail over. Calls
+    // reach the device in any order, so the second call is identified by its caller ID.
     let mut callee_legs = active_calls.legs[CALLS..].iter();
     let second = callee_legs.find(|leg| leg.view().peer == "1002");
     let hung_up = [&active_calls.legs[0], second.expect("a call from 1002")].map(Call::clone);

@@ -1,12 +1,13 @@
-//! Chaos tests: seeded faults of every class, under active calls, queued callers, agents signing in and out, and API
-//! clients that read and write. No call is lost, each leaves exactly one CDR, and API responses are linearizable.
+//! Chaos tests: seeded faults of every class are injected while calls are active, callers queue, agents sign in and
+//! out, and API clients read and write. No call may be lost, each call must leave exactly one CDR, and API responses
+//! must be linearizable.
 //!
-//! Two of three faults are link cuts, pauses and power losses. A node must not be declared down if the fault did not
-//! affect it, or paused or partitioned it for 200 ms at most.
+//! Two out of three faults are link cuts, pauses or power losses. A node must not be declared down if the fault did not
+//! affect it, or if it was paused or partitioned for no more than 200 ms.
 //!
-//! At most a minority of the nodes is affected at once (majority loss is a separate class), and the next fault starts
-//! after the cluster has recovered. The nodes run in network namespaces; without the privileges for that, each test
-//! reports that it was skipped.
+//! A fault affects only a minority of the nodes, except in the majority-loss class, and the next fault starts after the
+//! cluster has recovered. The nodes run in network namespaces; without the privileges for that, each test reports that
+//! it was skipped.
 
 pub mod checks;
 mod clients;
@@ -72,7 +73,7 @@ struct RunStats {
 
 impl RunStats {
     /// The number of link cuts, pauses and power losses.
-    fn unannounced(&self) -> usize {
+    fn unannounced_fault_count(&self) -> usize {
         let faults = self.faults.iter();
         let faults = faults.filter(|(class, _)| class.is_unannounced());
         faults.map(|(_, count)| count).sum()
@@ -92,7 +93,7 @@ impl RunStats {
         }
         println!(
             "  {} link cuts, pauses and power losses; {} short ones exceeded 200 ms",
-            self.unannounced(),
+            self.unannounced_fault_count(),
             self.overlong
         );
         println!(
@@ -173,7 +174,7 @@ fn run(config: &RunConfig, seed: u64) {
         println!("  FAILED {line}");
     }
     assert!(checks.failures.is_empty(), "{} checks failed; replay with SEED={seed}", checks.failures.len());
-    assert!(2 * stats.unannounced() > config.faults);
+    assert!(2 * stats.unannounced_fault_count() > config.faults);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -181,7 +182,7 @@ fn run(config: &RunConfig, seed: u64) {
 /// short pause and a partition.
 const SHORT_SEED: u64 = 98_758;
 
-/// The short run, for checking every change.
+/// A short run, quick enough to check every code change.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn short_chaos_run_loses_nothing() {

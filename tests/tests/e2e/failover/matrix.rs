@@ -23,9 +23,10 @@ use crate::failover::reinvite::assert_tone;
 
 /// Timeout for states that wait for a callback's retry delay or for an unreachable phone.
 const LONG_TIMEOUT: Duration = Duration::from_secs(45);
-/// Timeout for the victim node to be the one that places a callback, which is a matter of chance.
+/// How long to keep retrying until the victim node happens to be the one that places a callback.
 const CALLBACK_NODE_TIMEOUT: Duration = Duration::from_mins(3);
-/// How far a CDR's talk time may differ from the phones', since it is measured from commit to commit.
+/// How far a CDR's talk time may differ from that measured by the phones. The CDR measures the time between two
+/// commits.
 const TALK_TIME_TOLERANCE_MS: u64 = 2_000;
 /// The tones of callers and of their peers.
 const CALLER_HZ: u32 = 440;
@@ -51,7 +52,7 @@ struct CallSetup {
     pending_request: Option<JoinHandle<Option<u16>>>,
     /// The callback's ID, if this call is a callback attempt.
     callback: Option<Value>,
-    /// When the two parties were connected, if they were previously connected to a third.
+    /// The time at which a transfer connected the two parties, if there was one.
     connected_at: Option<Instant>,
 }
 
@@ -60,7 +61,7 @@ struct Case {
     name: &'static str,
     /// The call state as the API reports it.
     api_state: &'static str,
-    /// For a transient state that the API hardly ever shows: triggers it just before the kill.
+    /// For a state that is too brief to observe through the API: a function that triggers it just before the kill.
     trigger: Option<fn(&CallSetup)>,
     /// The extension or number of the caller.
     from: &'static str,
@@ -122,7 +123,7 @@ const CASES: [Case; 18] = [
             dialled.answer();
             Some([dialled, retry])
         },
-        // The customer was not called, so this is not an attempt.
+        // The customer was never dialled, so the interrupted offer does not count as an attempt.
         dispositions: &["answered"],
     },
     Case {
@@ -287,7 +288,7 @@ const CASES: [Case; 18] = [
         verify: |fixture, setup| {
             let request = setup.pending_request.take().expect("a pending hold request");
             let status = request.join().expect("phone thread does not panic");
-            // The request to the dead holder is lost, and the phone retransmits it.
+            // The first request goes to the dead node and is lost, so the phone retransmits it.
             if matches!(fixture.mode, FailoverMode::Address) {
                 assert_eq!(status, Some(200), "the new holder responds");
             }
@@ -498,8 +499,8 @@ impl Fixture {
         }
     }
 
-    /// A caller requests a callback by DTMF, and the victim starts placing it. Any node may place a callback, so it is
-    /// cancelled and requested again until the victim does.
+    /// A caller requests a callback by DTMF, and the victim node starts placing it. Any node may place a callback, so
+    /// it is cancelled and requested again until the victim is the one that places it.
     fn start_callback(
         &self,
         from: &str,
@@ -680,7 +681,7 @@ fn run_matrix(mode: FailoverMode) {
         FailoverMode::Reinvite => (1..=3).map(service).collect(),
     };
     let find_address = |by_victim: bool| {
-        let address = services.iter().find(|address| (holder(**address) == Some(victim.into())) == by_victim);
+        let address = services.iter().find(|addr| (holder(**addr) == Some(victim.into())) == by_victim);
         *address.expect("each node holds an address")
     };
     let (victim_address, survivor_address) = (find_address(true), find_address(false));

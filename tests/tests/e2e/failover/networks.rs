@@ -1,5 +1,5 @@
-//! Nodes with three NICs: cluster, carrier (10.1.1.0/24) and phones (10.1.2.0/24). The last two have no route to
-//! each other.
+//! Failover of nodes with three NICs, on the cluster network, the carrier network (10.1.1.0/24) and the phone network
+//! (10.1.2.0/24). There is no route between the carrier and phone networks.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const CARRIER: u8 = 1;
 const PHONES: u8 = 2;
-/// Behind a gateway on the carrier network.
+/// The carrier's SBC, which is behind a gateway on the carrier network.
 const SBC: &str = "10.9.0.5";
 
 fn sip_address(network: u8, host: u8) -> SocketAddr {
@@ -61,11 +61,11 @@ fn trunk(host: &str, keys: &str) -> String {
     )
 }
 
-/// Returns the output of `site apply`.
+/// Applies the site, and returns the output of `site apply`.
 fn apply(cluster: &NetnsCluster, site: &Site) -> String {
     let file = cluster.file("site.toml");
     std::fs::write(&file, site.text().replace("[tenant]\n", "[tenant]\nemergency = ['112']\n")).expect("writable");
-    // It is refused until the nodes have reported their new subnets.
+    // `site apply` is refused until the nodes have reported their new subnets.
     eventually(DEADLINE, "the site is applied", || {
         let (code, out, err) = cluster.command(&["site", "apply", file.to_str()?]);
         assert!(code == 0 || err.contains("SW0119"), "{err}");
@@ -220,7 +220,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn one_carrier_address_serves_all_calls_through_regrouping() {
+fn single_carrier_address_serves_all_calls_as_address_groups_change() {
     let Some(mut cluster) = start() else { return };
     let dns = NameServer::start(SocketAddr::new(phone_ip(), 53));
     dns.set_host("sbc.telco.test", 300, &[SBC]);

@@ -12,7 +12,7 @@ use strowger_tests::softphone::{SoftphoneConfig, Softphones};
 
 use crate::trunk::carrier_interop::wait_for_output;
 
-/// A connection that has answered a keepalive.
+/// Opens a TCP connection, and waits for the response to a CRLF keepalive.
 fn connect(service: SocketAddr) -> TcpStream {
     let mut stream = TcpStream::connect(service).expect("the connection is accepted");
     stream.set_read_timeout(Some(DEADLINE)).expect("a TCP socket");
@@ -22,7 +22,7 @@ fn connect(service: SocketAddr) -> TcpStream {
 }
 
 #[test]
-fn immediate_reconnect_reaches_the_next_holder() {
+fn immediate_reconnect_reaches_new_address_holder() {
     let mut cluster = Cluster::start("basic.toml");
     let service = cluster.service(0);
     let table_count = || {
@@ -37,7 +37,8 @@ fn immediate_reconnect_reaches_the_next_holder() {
     let mut stream = connect(service);
     cluster.kill(cluster.holder(service));
     assert_eq!(stream.read(&mut [0]).ok(), Some(0));
-    // The dying listener may still complete a handshake, so only a refusal counts.
+    // The killed node's listener may still complete a handshake and then reset it, so only a refused connection counts
+    // as a failure.
     for _ in 0..20 {
         TcpStream::connect_timeout(&service, DEADLINE)
             .map(drop)

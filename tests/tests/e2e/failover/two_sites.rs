@@ -1,4 +1,5 @@
-//! Calls survive the loss of a building, and its return. The tests print the audio gaps; `TALKS` sets the load.
+//! A cluster spread across two buildings: calls survive the loss of one building, and its recovery. The tests print the
+//! audio gaps. The environment variable `TALKS` sets the number of calls.
 
 use strowger_tests::two_sites::{self, Fault};
 
@@ -27,13 +28,13 @@ fn calls_survive_a_link_cut_between_the_buildings() {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn calls_survive_a_daemon_crash_while_bird_announces() {
+fn calls_survive_daemon_crash_while_bird_advertises_routes() {
     assert_calls_survive(Fault::DaemonCrash);
 }
 
 #[test]
 #[ignore = "make test-long PART=failover"]
-fn calls_survive_a_daemon_hang_while_bird_announces() {
+fn calls_survive_daemon_hang_while_bird_advertises_routes() {
     assert_calls_survive(Fault::DaemonHang);
 }
 

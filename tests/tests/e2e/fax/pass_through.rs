@@ -28,7 +28,7 @@ fn datagrams(side: u8, round: u8) -> Vec<Vec<u8>> {
 }
 
 /// The datagrams of `side` and `round` that this leg has received so far.
-fn received(leg: &Call, side: u8, round: u8) -> Vec<Vec<u8>> {
+fn received_datagrams(leg: &Call, side: u8, round: u8) -> Vec<Vec<u8>> {
     let mut all = leg.audio().fax();
     all.retain(|datagram| datagram.get(2..4) == Some(&[side, round][..]));
     all
@@ -41,9 +41,9 @@ fn assert_relayed(legs: [&Call; 2], round: u8) {
     second.audio().send_fax(datagrams(2, round));
     for (leg, side) in [(first, 2), (second, 1)] {
         eventually(DEADLINE, "all datagrams arrive", || {
-            (received(leg, side, round).len() >= usize::from(DATAGRAMS)).then_some(())
+            (received_datagrams(leg, side, round).len() >= usize::from(DATAGRAMS)).then_some(())
         });
-        assert!(received(leg, side, round) == datagrams(side, round), "side {side}");
+        assert!(received_datagrams(leg, side, round) == datagrams(side, round), "side {side}");
     }
 }
 
@@ -100,7 +100,7 @@ fn t38_is_negotiated_on_both_legs_or_neither() {
     for (from, to) in [(&call, &callee_leg), (&callee_leg, &call)] {
         eventually(DEADLINE, "T.38 is relayed again", || {
             from.audio().send_fax(vec![vec![0, 0, 9, 9]]);
-            (!received(to, 9, 9).is_empty()).then_some(())
+            (!received_datagrams(to, 9, 9).is_empty()).then_some(())
         });
     }
     assert_relayed([&call, &callee_leg], 2);

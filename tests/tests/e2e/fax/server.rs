@@ -16,7 +16,8 @@ use self::gateway::Gateway;
 use self::gateway::Media::{Audio, T38};
 use crate::voicemail::mailboxes::mail_server;
 
-/// A cluster with a trunk to each of 127.0.0.51 to 59, routed by the last octet as dial prefix.
+/// Starts a cluster with one trunk to each address from 127.0.0.51 to 127.0.0.59. A trunk's dial prefix is the last
+/// octet of its address.
 fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
     let mut mail = None;
     let cluster = Cluster::sized_with_env(nodes, "fax.toml", |directory| {
@@ -57,8 +58,8 @@ fn outcome(fax: &Value) -> Value {
     json!([fax["state"], fax["attempts"], fax["transport"]])
 }
 
-/// The transports of all received faxes, which must have these pages.
-fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String> {
+/// Waits for `count` inbound faxes and asserts that each contains `bitmaps`. Returns their transports, sorted.
+fn verify_received_faxes(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String> {
     let faxes = eventually(2 * DEADLINE, "all faxes are stored", || {
         let mut faxes = cluster.any_api().list("/v1/faxes")?;
         faxes.retain(|fax| fax["direction"] == "in");
@@ -126,7 +127,7 @@ fn faxes_are_delivered_under_every_t38_negotiation() {
         let (code, fax) = send(&cluster, "570305550100", &["--line", "office", "--wait"]);
         assert_eq!((code, outcome(&fax)), (0, json!(["sent", 2, "g711"])), "{fax}");
     });
-    assert_eq!(received(&cluster, 5, &document()), ["g711", "g711", "g711", "t38", "t38"]);
+    assert_eq!(verify_received_faxes(&cluster, 5, &document()), ["g711", "g711", "g711", "t38", "t38"]);
     let waiting = cluster.any_api().list("/v1/interactions?channel=fax&queue=main&state=waiting");
     assert_eq!(waiting.map(|faxes| faxes.len()), Some(4));
     let email = emails.recv_timeout(2 * DEADLINE).expect("an e-mail");

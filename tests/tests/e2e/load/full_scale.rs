@@ -30,14 +30,14 @@ const FILE_ROWS: u32 = 10_000;
 const LOST_PER_MILLE: u64 = 1;
 /// The fraction of their time that agents spend on calls.
 const OCCUPANCY: f64 = 0.9;
-/// If the machine cannot sustain the rate, at most this many callers queue, and the rest are delayed.
+/// The maximum number of queued callers. If the machine cannot sustain the call rate, further calls are delayed.
 const WAITING_MAX: u32 = 150;
 /// Calls per second before and after the compressed day. In an eight-hour shift, 500 agents get three or four per
 /// second.
 const BASELINE_RATE: u32 = 15;
 /// The time for a burst's SIP transactions to expire: 64 · T1.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(32);
-/// The test stops SIPp, so its call and time limits are set out of reach.
+/// The test stops SIPp itself, so SIPp's call and time limits are set too high to be reached.
 const UNLIMITED_CALLS: u32 = 1_000_000_000;
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
@@ -54,7 +54,7 @@ fn sustains_thousand_calls_and_fifty_cps() {
     let pair =
         |n: u32| Pair { server: servers[n as usize % servers.len()], caller: login(n), callee: login(calls + n) };
     let active_calls = CallLoad::establish(&(0..calls).map(pair).collect::<Vec<_>>());
-    let _device = answering("stay").start();
+    let _device = answering_sipp("stay").start();
     let mut callers = SippPool::start("calls", &servers, rate, |node, rate| {
         let first = 2 * calls + 100 * node;
         let rows = (0..100).map(|n| format!("{};{}", row(first + n), 3_001 + n));
@@ -99,11 +99,12 @@ fn sustains_thousand_calls_and_fifty_cps() {
     assert!(failures.is_empty(), "{failures:#?}");
 }
 
-/// A typical day, compressed in time: each of 500 agents answers 200 queue calls. The calls are back to back, and
-/// shortened by the same factor as their rate is raised. Phones re-register at their normal interval.
+/// A typical day, compressed in time: each of 500 agents answers 200 queue calls back to back. Talk time is shortened
+/// by the same factor as the call rate is raised. Phones re-register at their normal interval.
 ///
-/// Latencies during such a burst mostly reflect the machine's load. So a hundredth as many calls are placed at a low
-/// rate before and after it; their latencies show whether the day has slowed the cluster down.
+/// Latencies during such a burst mostly reflect the machine's load. The test therefore also places a hundredth as many
+/// calls at a low rate, before and after the burst. Their latencies show whether the day's traffic has slowed the
+/// cluster down.
 #[test]
 #[ignore = "make test-long PART=size; AGENTS, CALLS, RATE, PHONES and REFRESH_S set the size"]
 fn sustains_a_day_of_500_agents_with_50_000_phones() {
@@ -132,7 +133,7 @@ fn sustains_a_day_of_500_agents_with_50_000_phones() {
     let mut refreshes = SippPool::start("registrations", &servers, refresh_rate, |node, rate| {
         registering(node).calls(UNLIMITED_CALLS, rate).max_concurrent(50)
     });
-    let _agents = answering("answer").pause(talk_time).start();
+    let _agents = answering_sipp("answer").pause(talk_time).start();
     let start_callers = |name, calls, rate| {
         SippPool::start(name, &servers, rate, |node, rate| {
             let range = node_range(calls, node);
@@ -228,7 +229,7 @@ fn servers(cluster: &Cluster) -> Vec<SocketAddr> {
     (1..=3).map(address_of).collect()
 }
 
-/// A node's third of `count` items; nodes are numbered from 0.
+/// The third of `0..count` that is assigned to `node`. Nodes are numbered from 0.
 fn node_range(count: u32, node: u32) -> Range<u32> {
     count * node / 3..count * (node + 1) / 3
 }
@@ -244,14 +245,14 @@ fn row(n: u32) -> String {
     format!("{name};{}", authentication(&name, &password))
 }
 
-/// Phones that send to one server. The demo trusts their address.
+/// A SIPp instance that sends to `server` from localhost, an address that the demo trusts.
 fn sipp(scenario: &str, port: u32, server: SocketAddr, number: &str) -> Sipp {
     let local = SocketAddr::from((Ipv4Addr::LOCALHOST, port as u16));
     let sipp = Sipp::new(scenario, local).to(server, number);
     sipp.response_times().timeout(WEEK)
 }
 
-fn answering(scenario: &str) -> Sipp {
+fn answering_sipp(scenario: &str) -> Sipp {
     let sipp = Sipp::new(scenario, DEVICE.parse().expect("an address"));
     sipp.calls(UNLIMITED_CALLS, 10).max_concurrent(100_000).timeout(WEEK)
 }

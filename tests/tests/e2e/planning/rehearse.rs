@@ -1,17 +1,18 @@
-//! `strowgerd rehearse`, against computed outcomes and Erlang A.
+//! Checks the `strowgerd rehearse` simulator against outcomes computed in advance and against the Erlang A model.
 
 use serde_json::{Value, json};
 use strowger_tests::binaries::run;
 use strowger_tests::rehearsal::{Rehearsal, estimate};
 
 const SITE: &str = include_str!("../../../sites/rehearsal.toml");
-/// The second caller waits 100 s, the third abandons, and the fourth finds no channel.
+/// Four calls in quick succession: the second caller waits 100 s, the third abandons, and the fourth is blocked because
+/// no trunk channel is free.
 const BURST: &str = "start,queue,talk_s,patience_s\n09:00:00,sales,100,999\n09:00:10,sales,50,999\n\
     09:00:20,sales,50,30\n09:00:30,sales,50,999\n";
 const BLENDED: &str = "[[campaign]]\nname = 'sell'\nqueue = 'sales'\nhours = 'office'\npace = 'PACE'\n\
     [[chat]]\nname = 'web'\nqueue = 'sales'\norigins = ['https://shop.example']\n";
 
-/// The outcomes that occurred.
+/// The scenario's outcome counts, omitting those that are zero.
 fn outcomes(scenario: &Value) -> Value {
     let entries = scenario["outcomes"].as_object().expect("outcomes").iter();
     let counts = entries.map(|(name, metric)| (name.clone(), metric["value"].as_f64().expect("a count") as u64));
@@ -69,7 +70,7 @@ fn abandoned_and_blocked_callers_redial() {
 }
 
 #[test]
-fn blended_work_delays_callers_and_missing_load_warns() {
+fn blended_work_delays_callers_and_unspecified_load_gives_a_warning() {
     let rows: String = (0..10).map(|n| format!("09:{:02}:00,sales,20,999\n", n * 3)).collect();
     let files = Rehearsal::new(SITE, &format!("start,queue,talk_s,patience_s\n{rows}"));
     for (mode, option, metric, warning) in [
@@ -156,7 +157,8 @@ fn shift_plan_comparison_is_deterministic_per_seed() {
 fn exponential_traffic_agrees_with_erlang_a() {
     let report = Rehearsal::for_queue(2, 0, [120.0; 3]).report("--talk 60s --patience 60s --runs 6");
     let totals = &report["scenarios"][0]["totals"];
-    // With equal means, the number of calls in the system is Poisson, here with a mean of 2.
+    // When mean talk time equals mean patience, the number of calls in the system is Poisson distributed, here with a
+    // mean of 2.
     let p_empty = (-2.0_f64).exp();
     for (name, expected) in
         [("wait_probability", 1.0 - 3.0 * p_empty), ("abandon_rate", 2.0 * p_empty), ("mean_wait_s", 120.0 * p_empty)]

@@ -100,7 +100,7 @@ fn overlapping_exports_are_deduplicated() {
 }
 
 #[test]
-fn cdrs_answered_by_the_dial_plan_have_no_recorded_service_level() {
+fn cdrs_answered_before_queueing_have_no_recorded_service_level() {
     let files = Rehearsal::for_queue(1, 0, []);
     for (abandon, level) in [("0,NO ANSWER", Some(0.5)), ("40,ANSWERED", None)] {
         let cdrs = format!(

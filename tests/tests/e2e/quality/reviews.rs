@@ -69,7 +69,7 @@ fn newest_review(api: &Api, state: &str) -> String {
     eventually(DEADLINE, state, || get(api, &format!("/v1/reviews?state={state}"))[0]["id"].as_str().map(str::to_owned))
 }
 
-/// Handles a conversation, and returns its sampled review.
+/// Handles a conversation as the agent, and returns the id of the review that sampling creates for it.
 fn sampled_conversation(cluster: &Cluster, agent: &Api) -> String {
     let message = json!({"id": "1", "from": "anna@example.org", "text": "我的订单呢? <b>"});
     let received = post(&agent.with_token(SECRET), "/connectors/im/messages", &message);
@@ -154,7 +154,7 @@ fn review_survives_node_failure_and_restore() {
     assert_eq!(get(&restored.api(), "/v1/quality/scores")[0]["score_permille"], 850);
 }
 
-/// Records a short call, and returns its sampled review.
+/// Records a short call, and returns the id of the review that sampling creates for it.
 fn sampled_call(cluster: &Cluster, phone: &Phone) -> String {
     let (api, server) = (cluster.api(1), cluster.service(1));
     assert_eq!(phone.register(server, 600), Some(200));
@@ -171,7 +171,7 @@ fn sampled_call(cluster: &Cluster, phone: &Phone) -> String {
     newest_review(&api, "pending")
 }
 
-fn rate(page: &mut Browser) {
+fn fill_scorecard(page: &mut Browser) {
     for (name, rating) in [("greeting", "1"), ("solution", "4"), ("hold", "null"), ("identity", "1")] {
         page.click(&format!("[name=rate-{name}][value='{rating}']"));
     }
@@ -195,7 +195,7 @@ fn call_is_reviewed_calibrated_and_acknowledged_in_browser() {
     page.click("#add-comment");
     page.wait_for_text_in(DEADLINE, "#comments ul", "<b>语速太快</b>");
     assert!(get(&api, &format!("/v1/reviews/{id}"))["comments"][0]["at_ms"].as_u64() > Some(1_000));
-    rate(&mut page);
+    fill_scorecard(&mut page);
     page.reload();
     page.wait_for_text_in(DEADLINE, "#total", "85%");
     page.click("#play");
@@ -215,7 +215,7 @@ fn call_is_reviewed_calibrated_and_acknowledged_in_browser() {
         &json!({"answers": {"greeting": 1, "solution": 2, "hold": null, "identity": 1}}),
     );
     assert_eq!(get(&api.with_token(&sue), &calibration)["evaluations"], json!([]));
-    rate(&mut page);
+    fill_scorecard(&mut page);
     page.click("#submit-score");
     page.click("#close-calibration");
     page.wait_for_text(DEADLINE, "≠ Solves the problem");

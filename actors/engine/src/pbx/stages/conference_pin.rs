@@ -44,9 +44,11 @@ impl StageHandler for ConferencePin {
 }
 
 impl Engine {
-    /// The cause for rejecting a transfer into this room by the party at `by`, if any. Only a phone can transfer into
-    /// its personal room, since a command can name any extension as `by`, and that room must be occupied, since a guest
-    /// would wait there alone. Transfers into a locked or full room are rejected, since the call would end there.
+    /// The cause for rejecting a transfer into this room by the party at `by`, if any.
+    ///
+    /// A transfer into a personal room must come from a phone, because an API command could name any extension as `by`.
+    /// The personal room must also be occupied, or the guest would wait there alone. Transfers into a locked or full
+    /// room are rejected, since the call would end there.
     pub(crate) fn room_transfer_rejection(&self, id: CallId, number: &str, by: Option<&Extension>) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
         let spec = self.room_spec(&call.tenant, number)?;
@@ -66,8 +68,8 @@ impl Engine {
         is_closed.then_some(Cause::BUSY)
     }
 
-    /// Whether a room of this `capacity` has no slot for the call's first leg. One extension may take only a few slots,
-    /// and never all.
+    /// Whether a room of this `capacity` has no slot for the call's first leg. A single extension may occupy only a few
+    /// slots, and never the whole room.
     fn is_full_for(&self, call: &CallRow, room_call: &CallRow, capacity: usize) -> bool {
         let joining = call.caller().map(|first| self.party_at(call, first));
         let extension = joining.and_then(|party| self.personal_extension(&call.tenant, &party));
@@ -263,7 +265,7 @@ impl Engine {
 
     /// Handles a party leaving a room. The last remaining participant gets music on hold.
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
-        self.remove_seat(id, leg.id, true);
+        self.remove_room_participant(id, leg.id, true);
         let now = self.state.meta.now;
         let has_tones = self.room_has_tones(id);
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -316,7 +318,7 @@ fn is_locked(room_call: &CallRow) -> bool {
     room_call.moderation().is_some_and(|room| room.is_locked)
 }
 
-/// A room that waits for a moderator reserves a slot for one.
+/// The capacity available to ordinary participants: a room that is waiting for a moderator reserves one slot.
 fn participant_capacity(room_call: &CallRow, capacity: usize) -> usize {
     let is_waiting = room_call.moderation().is_some_and(|room| room.is_waiting);
     capacity.saturating_sub(usize::from(is_waiting))

@@ -1,4 +1,4 @@
-//! Abandoned callers: one row per caller, until the caller has been reached.
+//! Abandoned call tracking: each caller who abandons has one row, which is kept until they have been reached.
 
 use strowger_model::call::LegRole;
 use strowger_model::command::{Action, Rejection, Reply};
@@ -111,7 +111,7 @@ fn abandoned_caller_gets_at_most_one_callback() {
 }
 
 #[test]
-fn unverified_caller_id_does_not_affect_the_owners_row() {
+fn spoofed_caller_id_does_not_affect_the_real_callers_row() {
     let mut world = World::new();
     let owner = abandon(&mut world, CUSTOMER, "4008");
     let unverified = format!("claims {CUSTOMER}");

@@ -71,7 +71,7 @@ fn offer_to_bob(world: &World, origin: CallId) -> (CallId, LegId) {
 }
 
 /// Bob has answered and the customer's phone rings.
-fn dialling() -> (World, CallId, CallId) {
+fn world_dialling_customer() -> (World, CallId, CallId) {
     let (mut world, origin) = world();
     sign_in_and_settle(&mut world, "bob");
     let (call, leg) = offer_to_bob(&world, origin);
@@ -201,7 +201,7 @@ fn failed_attempt_frees_the_agent_and_is_retried() {
         (Cause::NO_ANSWER, Disposition::NoAnswer),
     ];
     for (cause, disposition) in table {
-        let (mut world, origin, call) = dialling();
+        let (mut world, origin, call) = world_dialling_customer();
         let leg = world.leg_at(call, DESK);
         world.end_leg(call, leg, cause);
         assert_eq!(world.cdr(call).disposition, disposition);
@@ -239,7 +239,7 @@ fn unregistered_customer_counts_as_an_attempt() {
 
 #[test]
 fn agent_hangup_cancels_the_customer_leg() {
-    let (mut world, origin, call) = dialling();
+    let (mut world, origin, call) = world_dialling_customer();
     let near = world.leg_at(call, "sip:1002@bob");
     let customer = world.leg_at(call, DESK);
     world.end_leg(call, near, Cause::NORMAL);
@@ -289,7 +289,7 @@ fn cancelled_callback_stops_all_ringing() {
     assert_eq!((world.call_state(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(attempts_recorded(&world, origin), 0);
 
-    let (mut world, origin, call) = dialling();
+    let (mut world, origin, call) = world_dialling_customer();
     world.act(Action::CancelCallback { callback: origin });
     world.run();
     assert_eq!((world.call_state(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
@@ -308,7 +308,7 @@ fn cancelled_callback_stops_all_ringing() {
 }
 
 #[test]
-fn repeat_call_takes_over_the_offered_agent() {
+fn repeat_call_cancels_callback_offer_and_gets_its_agent() {
     let (mut world, origin) = world();
     sign_in_and_settle(&mut world, "bob");
     let (offer, _) = offer_to_bob(&world, origin);

@@ -35,8 +35,8 @@ fn staffed_world(site: Site, agents: &[&str]) -> World {
     world
 }
 
-/// A bridged call with both legs up, before its owner has played any announcement.
-fn bridged(world: &mut World) -> (CallRow, LegId, LegId, CallObserved) {
+/// Sets up a bridged call with both legs up, before its owner node has played any whisper announcement.
+fn bridge_call(world: &mut World) -> (CallRow, LegId, LegId, CallObserved) {
     let call = world.call("anonymous", "4008");
     let far = world.far_leg(call);
     world.set_phase(call, far, LegPhase::Proposed);
@@ -76,7 +76,7 @@ fn audio_changes(row: &CallRow, observed: &CallObserved) -> Vec<(LegId, Audio)> 
 #[test]
 fn whisper_plays_before_bridging() {
     let mut world = staffed_world(whisper_site(), &["amy"]);
-    let (row, caller, far, mut observed) = bridged(&mut world);
+    let (row, caller, far, mut observed) = bridge_call(&mut world);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far }));
     assert!(row.answered_at.is_some(), "the call counts as answered from the commit");
     assert_eq!(whisper_to_play(&row, &observed), Some(SALES));
@@ -124,7 +124,7 @@ fn failover_does_not_replay_the_whisper() {
 #[test]
 fn answer_without_a_whisper_bridges_immediately() {
     let mut world = staffed_world(site(), &["amy"]);
-    let (row, caller, far, mut observed) = bridged(&mut world);
+    let (row, caller, far, mut observed) = bridge_call(&mut world);
     observed.greeted = false;
     assert_eq!(whisper_to_play(&row, &observed), None);
     let both = [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))];
@@ -134,7 +134,7 @@ fn answer_without_a_whisper_bridges_immediately() {
 #[test]
 fn whisper_replays_after_the_agent_resumes_from_hold() {
     let mut world = staffed_world(whisper_site(), &["amy"]);
-    let (row, caller, far, mut observed) = bridged(&mut world);
+    let (row, caller, far, mut observed) = bridge_call(&mut world);
     observed.legs.get_mut(&far).expect("the leg is up").audio = Audio::Whisper(SALES);
     world.observe(row.id, vec![held(far, true)]);
     let row = world.row(row.id);
@@ -152,7 +152,7 @@ fn whisper_replays_after_the_agent_resumes_from_hold() {
 #[test]
 fn caller_hangup_during_the_whisper_ends_the_call() {
     let mut world = staffed_world(whisper_site(), &["amy"]);
-    let (row, _, far, _) = bridged(&mut world);
+    let (row, _, far, _) = bridge_call(&mut world);
     world.advance(2_000);
     world.caller_hangs_up(row.id);
     assert!(!world.is_live(row.id));
@@ -165,7 +165,7 @@ fn caller_hangup_during_the_whisper_ends_the_call() {
 
 #[test]
 fn agent_drop_during_the_whisper_requeues_the_caller() {
-    // The agent leg's cause, the resulting agent state, and the missed count.
+    // Each case: the agent leg's hangup cause, the resulting agent state, and the missed offer count.
     let table = [
         (Cause::NORMAL, AgentState::Ready, 1),
         (Cause::NO_RESPONSE, AgentState::NoPhone, 0),
@@ -174,7 +174,7 @@ fn agent_drop_during_the_whisper_requeues_the_caller() {
     for (cause, amy, missed) in table {
         let mut world = staffed_world(whisper_site(), &["amy"]);
         world.manual_whispers = true;
-        let (row, caller, far, _) = bridged(&mut world);
+        let (row, caller, far, _) = bridge_call(&mut world);
         let (id, order) = (row.id, row.queue_entry.as_ref().map(|queue_entry| queue_entry.order));
         let next_caller = world.call("anonymous", "4008");
         world.advance(1_000);
@@ -215,7 +215,7 @@ fn requeued_caller_exits_after_max_wait() {
     spec.expect("the queue exists").treatment.max_wait = Some((5_000, sales));
     let mut world = staffed_world(site, &["amy"]);
     world.manual_whispers = true;
-    let (row, _, far, _) = bridged(&mut world);
+    let (row, _, far, _) = bridge_call(&mut world);
     world.advance(6_000);
     assert!(world.row(row.id).exits.is_empty(), "an agent has answered");
     world.end_leg(row.id, far, Cause::NORMAL);
@@ -224,7 +224,7 @@ fn requeued_caller_exits_after_max_wait() {
 }
 
 #[test]
-fn no_wrap_up_when_hangup_crosses_the_answer() {
+fn no_wrap_up_when_caller_hangup_races_the_answer() {
     let mut world = staffed_world(site(), &["amy"]);
     let idle_since = |world: &World| {
         let amy = agent_key("amy");
@@ -262,7 +262,7 @@ fn whisper_uses_the_configuration_at_answer_time() {
     let far = world.far_leg(call);
     world.observe(call, vec![answered(far)]);
     assert_eq!(world.row(call).pending_whisper(), Some((far, SALES)));
-    // A call between extensions has none.
+    // A call between extensions has no whisper announcement.
     let other = world.call("1005", "1002");
     let far = world.far_leg(other);
     world.answer_leg(other, far);
@@ -294,7 +294,7 @@ fn answer_after_caller_hangup_is_not_counted() {
     world.advance(3_000);
     world.caller_hangs_up(call);
     let leg = late_leg(&world, call, "amy");
-    // The CDR does not wait for the late-answer notice.
+    // The CDR is written immediately, while the agent who answered too late is still being notified.
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
     assert_eq!((cdr.talk_ms, cdr.agent.clone()), (0, None));
@@ -360,7 +360,7 @@ fn cdr_does_not_wait_for_a_late_answer_notice() {
     assert_eq!(world.agent("amy"), AgentState::WrapUp, "amy's leg has ended");
     // Hanging up a call that is over changes nothing.
     assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
-    // The call times out if its owner never reports.
+    // The call times out if its owner node never reports that the leg has ended.
     world.advance(40_000);
     assert!(!world.is_live(call));
     assert_eq!(world.agent("bob"), AgentState::Ready);
@@ -425,7 +425,7 @@ fn no_agent_rings_while_a_caller_hangup_commits() {
     let mut world = staffed_world(site(), &["amy", "bob"]);
     let call = world.call("anonymous", "4008");
     let caller = world.caller_leg(call);
-    // The caller's node has seen the end of the leg; the commit takes some time.
+    // The caller's node has seen the hangup, but it has not been committed yet.
     world.set_phase(call, caller, LegPhase::Gone);
     world.advance(15_000);
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));

@@ -53,8 +53,8 @@ pub fn request_callback(world: &mut World, from: &str) -> CallId {
     call
 }
 
-/// A callback's attempt in progress.
-pub fn attempt(world: &World, origin: CallId) -> Option<CallId> {
+/// The call of the callback attempt that is currently dialling, if any.
+pub fn current_attempt(world: &World, origin: CallId) -> Option<CallId> {
     world.state(|state| match &state.callbacks.get(&origin)?.state {
         CallbackState::Dialling { call, .. } => Some(*call),
         _ => None,
@@ -74,7 +74,7 @@ fn callback_is_dialled_in_order_and_served() {
     let origin = request_callback(&mut world, "1005");
     assert_eq!(world.queue_stats("support").callback_taken, 1);
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     assert_eq!((world.call_state(call), world.agent("bob")), ("dialling".into(), AgentState::Offered));
     let leg = world.leg_at(call, "sip:1005@desk");
     let caller_id = world.state(|state| {
@@ -156,11 +156,11 @@ fn callback_keeps_its_queue_position() {
     let last = world.call("1007", "4008");
     sign_in_bob(&mut world);
     assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
-    assert_eq!(attempt(&world, origin), None);
+    assert_eq!(current_attempt(&world, origin), None);
     world.agent_answers(first);
     world.caller_hangs_up(first);
     world.advance(10_000);
-    let call = attempt(&world, origin).expect("the callback precedes the last caller");
+    let call = current_attempt(&world, origin).expect("the callback precedes the last caller");
     assert_eq!(world.offered_to(last), None);
     let leg = world.leg_at(call, "sip:1006@desk");
     world.answer_leg(call, leg);
@@ -184,7 +184,7 @@ fn failed_callback_is_retried_until_attempts_run_out() {
     assert!(matches!(state.state, CallbackState::RetryWait { .. }));
     world.phones.insert("sip:1005@desk".into(), Phone::Rings);
     world.advance(60_000);
-    let call = attempt(&world, origin).expect("the second attempt");
+    let call = current_attempt(&world, origin).expect("the second attempt");
     world.advance(60_000);
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert!(world.state(|state| state.callbacks.is_empty()), "both attempts are used");
@@ -201,17 +201,17 @@ fn node_failure_while_dialling_costs_one_attempt() {
     world.register("1005", "desk", 36_000);
     let origin = request_callback(&mut world, "1005");
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
-    assert_eq!(attempt(&world, origin), None);
+    assert_eq!(current_attempt(&world, origin), None);
     assert_eq!(world.cdr(call).disposition, Disposition::NodeLost);
     let restored = Replica::restored(&world.replica.rows);
     assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
     assert_eq!(*restored.state.read().callbacks, world.state(|state| state.callbacks.clone()));
     world.advance(60_000);
-    let retry = attempt(&world, origin).expect("a surviving node retries");
+    let retry = current_attempt(&world, origin).expect("a surviving node retries");
     assert_ne!(world.row(retry).owner, owner);
 }
 
@@ -221,7 +221,7 @@ fn signed_out_agent_is_not_offered_the_callback() {
     world.register("1005", "desk", 36_000);
     let origin = request_callback(&mut world, "1005");
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answer_leg(call, leg);
@@ -303,7 +303,7 @@ fn position_lookup_is_fast_with_thousands_of_callbacks() {
 }
 
 #[test]
-fn callbacks_are_suspended_with_their_queue() {
+fn disabling_queue_callbacks_suspends_pending_ones() {
     let mut world = world();
     let origin = request_callback(&mut world, "1005");
     let mut no_callback_site = site();
@@ -331,7 +331,8 @@ fn duplicate_requests_create_one_callback() {
 
 #[test]
 fn callback_without_a_prefix_uses_outbound_routes() {
-    // The number as the carrier sends it, the route's prefix and strip count, and the number dialled.
+    // Each case: the caller's number as the carrier sends it, the route's prefix and strip count, and the expected
+    // dialled number.
     for (number, (prefix, strip), dialled) in [
         ("+19175550123", ("9", 1), "+19175550123"),
         ("9175550123", ("9", 1), "9175550123"),
@@ -374,7 +375,7 @@ fn transferred_outbound_callee_can_request_a_callback() {
     world.observe(origin, vec![Observation::Dtmf { leg, digit }]);
     world.run();
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("the customer is dialled");
+    let call = current_attempt(&world, origin).expect("the customer is dialled");
     let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     let dialled = LegRole::Trunk("out".into(), "0043199900".to_owned());
     assert_eq!(leg.role, dialled);
@@ -427,7 +428,7 @@ fn external_callback_uses_one_trunk_channel() {
     let in_use = |world: &World| world.state(|state| state.channels_in_use(&trunk));
     assert_eq!(in_use(&world), 0);
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:13800138000@127.0.0.80:5080");
     assert_eq!(in_use(&world), 1);
     world.answer_leg(call, leg);
@@ -446,7 +447,7 @@ fn withdrawn_callbacks(world: &World) -> Vec<String> {
 
 #[test]
 fn an_operator_can_cancel_a_callback_in_any_state() {
-    // Waiting.
+    // Cancel while the callback is waiting.
     let mut world = world();
     world.register("1005", "desk", 36_000);
     let origin = request_callback(&mut world, "1005");
@@ -454,18 +455,18 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     assert_eq!(world.act(cancel(origin)), Reply::Done);
     let repeated = world.act(cancel(origin));
     assert!(matches!(expect_rejection(&repeated), Rejection::NotFound(_)), "{repeated:?}");
-    // Another tenant's callback.
+    // Another tenant cannot cancel it.
     let origin = request_callback(&mut world, "1005");
     let foreign = world.propose(Command::Act { id: String::new(), tenant: "other".into(), action: cancel(origin) });
     assert!(matches!(expect_rejection(&foreign), Rejection::NotFound(_)));
-    // Dialling: the phone stops ringing, the agent is free.
+    // Cancel while dialling: the phone stops ringing and the agent is freed.
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     assert_eq!(world.act(cancel(origin)), Reply::Done);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    // Awaiting a retry.
+    // Cancel while awaiting a retry.
     let busy = Phone::Refuses(486);
     world.phones.insert("sip:1005@desk".into(), busy);
     let call = world.call("1005", "4009");
@@ -480,12 +481,12 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
 }
 
 #[test]
-fn first_of_cancel_and_answer_wins() {
+fn cancel_racing_answer_is_decided_by_commit_order() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
     let origin = request_callback(&mut world, "1005");
     sign_in_bob(&mut world);
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
     // The cancellation and the answer may commit in either order.
     world.act(Action::CancelCallback { callback: origin });
@@ -494,7 +495,7 @@ fn first_of_cancel_and_answer_wins() {
     assert_eq!(world.queue_stats("support").answered, 0);
 
     let origin = request_callback(&mut world, "1005");
-    let call = attempt(&world, origin).expect("bob is available");
+    let call = current_attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answer_leg(call, leg);
     let late = world.act(Action::CancelCallback { callback: origin });
@@ -531,7 +532,7 @@ fn repeat_call_during_an_attempt_is_served_once() {
     world.register("1005", "desk", 36_000);
     let origin = request_callback(&mut world, "1005");
     sign_in_bob(&mut world);
-    let dialled = attempt(&world, origin).expect("bob is available");
+    let dialled = current_attempt(&world, origin).expect("bob is available");
     let repeat_call = world.call("1005", "4008");
     assert_eq!(world.call_state(dialled), "over");
     assert_eq!(world.cdr(dialled).disposition, Disposition::NoAnswer);

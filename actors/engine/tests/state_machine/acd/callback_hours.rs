@@ -53,7 +53,7 @@ fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) {
     assert_eq!(reply, Reply::Site { version: base + 1 });
 }
 
-/// The office at `START_MS`, an hour before it opens. The agent and the customer have static contacts.
+/// A world at `START_MS`, one hour before the office opens. The agent and the customer have static contacts.
 fn world() -> World {
     let mut world = World::new();
     apply(&mut world, office_site(), 1, open_times(15));
@@ -158,7 +158,7 @@ fn hours_override_applies_to_callbacks_immediately() {
 }
 
 #[test]
-fn callback_hours_survive_restart_and_follow_the_site() {
+fn callback_hours_survive_restart_and_track_site_changes() {
     let mut world = world();
     let origin = request_callback(&mut world, "1090");
     world.sign_in("eve");

@@ -9,7 +9,7 @@ use strowger_model::ids::CallId;
 use crate::harness::{World, agent_key, answered};
 
 /// Amy and bob are signed in, amy with a desk phone and a mobile; a call is offered to her.
-fn offered() -> (World, CallId) {
+fn offer_call_to_amy() -> (World, CallId) {
     let mut world = World::with_agents(&["amy", "bob"]);
     world.register("1001", "mobile", 3_600);
     let call = world.call("anonymous", "4008");
@@ -23,7 +23,7 @@ fn missed(world: &World, agent: &str) -> u32 {
 
 #[test]
 fn call_survives_failover_while_other_phone_is_cancelled() {
-    let (mut world, call) = offered();
+    let (mut world, call) = offer_call_to_amy();
     let [desk, mobile] = ["sip:1001@desk", "sip:1001@mobile"].map(|uri| world.leg_at(call, uri));
     // The mobile is unresponsive, so its leg has not ended when the node fails.
     world.set_phase(call, desk, LegPhase::Proposed);
@@ -41,7 +41,7 @@ fn call_survives_failover_while_other_phone_is_cancelled() {
 
 #[test]
 fn declining_on_one_phone_leaves_the_other_ringing() {
-    let (mut world, call) = offered();
+    let (mut world, call) = offer_call_to_amy();
     let desk = world.leg_at(call, "sip:1001@desk");
     world.end_leg(call, desk, Cause::from_status(603));
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
@@ -53,9 +53,9 @@ fn declining_on_one_phone_leaves_the_other_ringing() {
 
 #[test]
 fn an_offer_declined_on_every_phone_is_missed_once() {
-    // It does not matter which phone ends last, and whether that one was reachable.
+    // The result is the same whichever phone's leg ends last, and whether or not that phone was reachable.
     for statuses in [[603, 603], [486, 603], [603, 408], [408, 603]] {
-        let (mut world, call) = offered();
+        let (mut world, call) = offer_call_to_amy();
         for (uri, status) in ["sip:1001@desk", "sip:1001@mobile"].into_iter().zip(statuses) {
             assert_eq!(missed(&world, "amy"), 0, "{statuses:?}");
             let leg = world.leg_at(call, uri);
@@ -69,7 +69,7 @@ fn an_offer_declined_on_every_phone_is_missed_once() {
 
 #[test]
 fn pause_during_a_call_stays_pending_until_it_starts() {
-    let (mut world, call) = offered();
+    let (mut world, call) = offer_call_to_amy();
     world.agent_answers(call);
     let next_pause = |world: &World| {
         world.state(|state| {

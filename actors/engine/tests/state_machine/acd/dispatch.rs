@@ -255,7 +255,7 @@ fn relax_steps_widen_eligibility_and_emit_events() {
 }
 
 #[test]
-fn age_outranks_score_and_scores_compare_across_queues() {
+fn aged_caller_beats_score_and_scores_compare_across_queues() {
     let mut world = contact_centre(&["a"], |site| {
         support(site).weight = 30;
         support(site).wrap_ms = 0;
@@ -308,7 +308,7 @@ fn unservable_caller_does_not_block_others() {
 }
 
 #[test]
-fn one_entry_dispatches_all_possible_offers() {
+fn single_log_entry_dispatches_all_possible_offers() {
     let names: Vec<String> = (0..9).map(|n| format!("a{n}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let mut staffed_site = None;
@@ -406,7 +406,7 @@ fn prefer_rejects_unavailable_agents_and_unknown_calls() {
 }
 
 #[test]
-fn agent_who_missed_is_skipped_while_others_are_signed_in() {
+fn agent_who_missed_a_call_is_skipped_while_others_are_signed_in() {
     let mut world = contact_centre(&["a", "b"], |site| support(site).missed_max = 0);
     let other = world.call("anonymous", "4008");
     let call = world.call("anonymous", "4008");
@@ -521,7 +521,7 @@ fn route_wait_ends_by_command_or_timeout() {
 }
 
 #[test]
-fn per_agent_wrap_up_extends_by_action_or_feature_code() {
+fn per_agent_wrap_up_can_be_extended_by_command_or_feature_code() {
     let mut world = World::with_site({
         let mut site = site();
         let spec = site.agents.get_mut(&agent("bob")).expect("the agent exists");

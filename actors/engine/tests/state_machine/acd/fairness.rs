@@ -1,6 +1,6 @@
-//! Each strategy preserves its order over thousands of assignments in a random day, and the fair ones spread equal
-//! calls evenly. The test keeps an independent model of each agent, derived from the calls; it does not read the
-//! engine's agent rows.
+//! Checks that each ring strategy picks agents in the correct order over thousands of assignments in a simulated day,
+//! and that the fair strategies spread equal-length calls evenly. The test keeps an independent model of each agent,
+//! derived from the calls; it does not read the engine's agent rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ struct Model {
     strategy: Strategy,
     agents: BTreeMap<AgentId, AgentModel>,
     offers: u64,
-    /// Assignments, and those with several eligible agents.
+    /// `assigned` counts all assignments, and `contested` those with more than one eligible agent.
     assigned: usize,
     contested: usize,
     /// Offers that skipped an agent who ranked higher.
@@ -46,7 +46,7 @@ struct Model {
     overtaken: usize,
     /// The largest difference in handled calls between two agents at any time.
     spread: u64,
-    /// For the random strategy: each agent's draws, with their expected value and variance.
+    /// For the random strategy: how often each agent was picked, with the expected count and its variance.
     drawn: BTreeMap<AgentId, (f64, f64, f64)>,
 }
 
@@ -88,7 +88,7 @@ impl Model {
         }
     }
 
-    fn free(&self) -> Vec<(AgentId, AgentModel)> {
+    fn idle_agents(&self) -> Vec<(AgentId, AgentModel)> {
         let free = self.agents.iter();
         free.filter(|(_, entry)| entry.activity == Activity::Idle)
             .map(|(agent, entry)| (agent.clone(), entry.clone()))
@@ -144,11 +144,11 @@ impl Model {
                 self.offer(*call, &offered);
             }
         }
-        assert!(!has_waiting || self.free().is_empty(), "a caller is waiting while an agent is free");
+        assert!(!has_waiting || self.idle_agents().is_empty(), "a caller is waiting while an agent is free");
     }
 
     fn offer(&mut self, call: CallId, offered: &BTreeSet<AgentId>) {
-        let free = self.free();
+        let free = self.idle_agents();
         self.assigned += 1;
         self.contested += usize::from(free.len() > 1);
         let names: BTreeSet<AgentId> = free.iter().map(|(agent, _)| agent.clone()).collect();
@@ -254,19 +254,19 @@ fn check_even_spread(assigned: usize, seed: u64) {
 }
 
 #[test]
-fn every_strategy_keeps_its_order() {
+fn every_strategy_picks_agents_in_order() {
     check_strategy_order(200, 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn equal_calls_differ_by_at_most_two_per_agent() {
+fn fair_strategies_keep_call_counts_within_two() {
     check_even_spread(200, 1);
 }
 
 #[test]
 #[ignore = "make test-long PART=core"]
-fn every_strategy_keeps_its_order_in_a_long_run() {
+fn every_strategy_picks_agents_in_order_in_a_long_run() {
     check_strategy_order(10_000, 2);
     check_even_spread(10_000, 2);
 }

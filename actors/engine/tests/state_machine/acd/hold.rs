@@ -12,7 +12,7 @@ use crate::pbx::transfer::{hang_up, transfers};
 const RETURN_MS: u64 = 300_000;
 
 /// Amy answers a call and puts it on hold. Returns the call and her leg.
-fn on_hold() -> (World, CallId, LegId) {
+fn put_call_on_hold() -> (World, CallId, LegId) {
     let mut site = site();
     for queue in site.queues.values_mut() {
         queue.hold_return_ms = RETURN_MS;
@@ -38,7 +38,7 @@ fn is_overdue(world: &World, call: CallId) -> bool {
 
 #[test]
 fn long_hold_returns_caller_to_front_of_queue() {
-    let (mut world, call, _) = on_hold();
+    let (mut world, call, _) = put_call_on_hold();
     world.advance(limits::HOLD_MAX_MS - 1);
     assert!(!is_overdue(&world, call));
     world.advance(1);
@@ -61,7 +61,7 @@ fn long_hold_returns_caller_to_front_of_queue() {
 
 #[test]
 fn caller_stays_on_hold_during_a_consultation() {
-    let (mut world, call, amy) = on_hold();
+    let (mut world, call, amy) = put_call_on_hold();
     let consultation = world.call("1001", "1006");
     let colleague = world.far_leg(consultation);
     world.answer_leg(consultation, colleague);

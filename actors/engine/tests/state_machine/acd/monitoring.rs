@@ -76,7 +76,7 @@ fn act_as(world: &mut World, author: Author, action: Action) -> Reply {
     }))
 }
 
-/// The connected-party update due for a phone that currently displays `current`.
+/// The connected-party update, if any, to send to a phone that currently displays `current`.
 fn party_update(world: &World, call: CallId, leg: LegId, current: Option<&PresentedParty>) -> Option<PresentedParty> {
     world.state(|state| {
         let row = &state.calls[&call];
@@ -158,7 +158,7 @@ fn monitoring_survives_transfer_and_failover() {
 
 #[test]
 fn monitor_follows_the_agent_through_attended_transfer() {
-    // The monitor leg is either answered or still ringing.
+    // Covers a monitor leg that is answered, and one that is still ringing, at the time of the transfer.
     for is_answered in [true, false] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
@@ -188,7 +188,8 @@ fn transferred_customer_never_hears_a_whisper() {
     for (from, to, customer_moves) in [("1004", "1001", false), ("1001", "4009", true)] {
         let mut world = World::with_agents(&["amy", "dan"]);
         world.register("1006", "desk", 3_600);
-        // An extension calls the queue. Then a colleague calls the agent, or the agent calls another queue.
+        // An extension calls the queue. The agent then gets a second call, either from a colleague or by calling
+        // another queue, and transfers the customer to it.
         let call = world.call("1003", "4008");
         world.agent_answers(call);
         let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
@@ -279,7 +280,7 @@ fn agent_phone_indicates_monitoring_unless_hidden() {
 }
 
 #[test]
-fn indicator_shows_in_any_call_and_clears_afterwards() {
+fn monitoring_indicator_is_shown_in_any_call_type_and_then_cleared() {
     // An outbound call, which otherwise gets no connected-party update.
     let mut world = phones();
     let (call, caller, _) = establish_call(&mut world, "1001", "05550");

@@ -1,4 +1,4 @@
-//! Outage mode.
+//! Outage mode: affected callers hear an outage notice and are offered a callback.
 
 use strowger_model::acd::outage::OutageRow;
 use strowger_model::call::Disposition;
@@ -14,7 +14,7 @@ use crate::pbx::transfer::leg_audio;
 
 const NOTICE: BlobId = BlobId([9; 32]);
 
-/// Starts a one-minute outage for callers from Berlin.
+/// Starts a one-minute outage that applies to callers with a Berlin number (+4930).
 fn start_outage(world: &mut World, queue: Option<&str>) {
     let now = world.state(|state| state.meta.now);
     let row = OutageRow {
@@ -58,7 +58,7 @@ fn only_matching_callers_hear_the_notice_until_it_expires() {
 }
 
 #[test]
-fn indirect_caller_gets_notice_and_callback_offer_once() {
+fn caller_queued_via_ring_group_gets_notice_and_callback_offer_once() {
     let mut site = site();
     let group = RingGroupSpec { otherwise: Some(Target::Queue("support".into())), ..RingGroupSpec::default() };
     site.ring_groups.insert("front".into(), group);

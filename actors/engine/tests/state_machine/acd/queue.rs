@@ -168,7 +168,7 @@ fn answer_after_offer_timeout_is_hung_up() {
 }
 
 #[test]
-fn answer_at_the_ring_timeout_has_one_outcome() {
+fn answer_racing_the_ring_timeout_is_either_answered_or_missed() {
     for (answer_ms, ticks_first) in (14_998..=15_002).flat_map(|ms| [(ms, false), (ms, true)]) {
         let mut world = World::with_agents(&["bob"]);
         let call = world.call("anonymous", "4008");
@@ -185,7 +185,8 @@ fn answer_at_the_ring_timeout_has_one_outcome() {
         let outcome = (stats.answered, stats.abandoned, cdr.disposition, cdr.agent.is_some());
         let is_answered = outcome == (1, 0, Disposition::Answered, true);
         let is_missed = outcome == (0, 1, Disposition::Abandoned, false);
-        // An answer that is committed before the timeout's tick may still win.
+        // An answer at or after the deadline may still be accepted if it commits before the tick that processes the
+        // timeout.
         let is_allowed = if answer_ms < 15_000 { is_answered } else { is_missed || (is_answered && !ticks_first) };
         assert!(is_allowed, "{answer_ms} ms, tick first: {ticks_first}: {outcome:?}");
     }

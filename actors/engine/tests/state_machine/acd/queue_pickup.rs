@@ -8,8 +8,9 @@ use strowger_model::ids::{AgentId, CallId};
 
 use crate::harness::{World, site};
 
-/// A call has rung for 2 s at `amy`. Only 1006 is outside her pickup group, and 1007 belongs to a client.
-fn offered() -> (World, CallId) {
+/// Sets up a queue call that has been ringing at Amy's phone for 2 s. Every extension except 1006 is in her pickup
+/// group, and 1007 belongs to an outsourcing client.
+fn world_with_offered_call() -> (World, CallId) {
     let mut site = site();
     site.clients.insert("other".into(), Default::default());
     for (number, spec) in &mut site.extensions {
@@ -31,7 +32,7 @@ fn offered() -> (World, CallId) {
 fn pickup_counts_as_answered_not_missed() {
     for (from, agent) in [("1002", Some("bob")), ("1001", Some("amy")), ("1005", None)] {
         for to in ["*8", "*81001", "1001"] {
-            let (mut world, call) = offered();
+            let (mut world, call) = world_with_offered_call();
             let replaces = (to == "1001").then(|| OtherLeg { call, leg: world.far_leg(call) });
             world.invite(2, from, to, replaces);
             world.run();
@@ -53,7 +54,7 @@ fn pickup_counts_as_answered_not_missed() {
 
 #[test]
 fn other_groups_and_clients_cannot_pick_up() {
-    let (mut world, call) = offered();
+    let (mut world, call) = world_with_offered_call();
     let leg = world.far_leg(call);
     for from in ["1006", "1007"] {
         assert_eq!(world.invite_at(2, from, "*81001"), Reply::CallRefused(Cause::NO_CALL_TO_PICK_UP));

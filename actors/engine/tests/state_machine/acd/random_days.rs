@@ -1,8 +1,9 @@
-//! ACD property tests: simulated days on random sites (strategies, skill rules, relaxation steps, weights, sticky
-//! agents). Each log entry is checked against a reference model that is independent of the state's pool indexes.
+//! ACD property tests that simulate days of traffic on randomly generated sites (strategies, skill rules, relaxation
+//! steps, weights, sticky agents). The state after a log entry is checked against a reference model that does not use
+//! the state machine's agent pool indexes.
 //!
-//! A failing day is shrunk and printed with its seed. `STROWGER_SEED` and `STROWGER_ASSIGNMENTS` reproduce or extend a
-//! run.
+//! A failing day is shrunk and printed with its seed. Set `STROWGER_SEED` to reproduce a run, and
+//! `STROWGER_ASSIGNMENTS` to make it longer.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -140,7 +141,7 @@ fn rule(index: u8) -> SkillRule {
     SkillRule::parse(RULES[usize::from(index) % RULES.len()]).expect("a rule")
 }
 
-/// Relaxation steps for a generated `kind`; half of the kinds have none.
+/// The relaxation steps for a generated `kind` in `0..8`. Kinds 4 to 7 have no steps.
 fn relax(kind: u8) -> Vec<RelaxStep> {
     let step = |after_ms, skills: Option<u8>, queue: Option<&str>, team: bool| RelaxStep {
         after_ms,
@@ -194,7 +195,7 @@ fn build_site(plan: &Plan, rotation: u8) -> Site {
         let queues: Vec<&str> = served.map(|(_, name)| *name).collect();
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
-        // Differs from name order, to expose ties broken by name.
+        // The position order differs from the name order, so the test detects code that breaks ties by name.
         spec.position = (index * 5) % 8;
         spec.wrap_ms = agent.wrap_s.map(|s| s * 1_000);
         spec.team = agent.team.then(|| TeamName::from("night"));
@@ -205,7 +206,7 @@ fn build_site(plan: &Plan, rotation: u8) -> Site {
     site
 }
 
-fn pick(world: &World, n: u8, predicate: impl Fn(&strowger_model::call::CallRow) -> bool) -> Option<CallId> {
+fn pick_call(world: &World, n: u8, predicate: impl Fn(&strowger_model::call::CallRow) -> bool) -> Option<CallId> {
     world.state(|state| {
         let candidates: Vec<CallId> = state.calls.values().filter(|call| predicate(call)).map(|call| call.id).collect();
         candidates.get(usize::from(n) % candidates.len().max(1)).copied()
@@ -218,7 +219,7 @@ fn is_offered(call: &strowger_model::call::CallRow) -> bool {
 
 /// Picks a ringing agent leg of an offered call.
 fn pick_ringing_leg(world: &World, n: u8) -> Option<(CallId, strowger_model::ids::LegId)> {
-    let call = pick(world, n, is_offered)?;
+    let call = pick_call(world, n, is_offered)?;
     let row = world.row(call);
     let mut legs = row.legs.iter().skip(1);
     let leg = legs.find(|leg| {
@@ -246,7 +247,7 @@ fn apply_step(world: &mut World, plan: &Plan, step: &Step) {
             }
         }
         Step::HangUp { call } => {
-            if let Some(call) = pick(world, call, |call| call.ending.is_none()) {
+            if let Some(call) = pick_call(world, call, |call| call.ending.is_none()) {
                 world.caller_hangs_up(call);
             }
         }
@@ -262,13 +263,13 @@ fn apply_step(world: &mut World, plan: &Plan, step: &Step) {
             });
         }
         Step::Prioritize { call, weight } => {
-            if let Some(call) = pick(world, call, |call| call.is_waiting()) {
+            if let Some(call) = pick_call(world, call, |call| call.is_waiting()) {
                 world.act(Action::Prioritize { call, weight });
             }
         }
         Step::Prefer { call, agent } => {
             let agent = AgentId::from(AGENTS[usize::from(agent)]);
-            if let Some(call) = pick(world, call, |call| call.is_waiting() && !is_offered(call)) {
+            if let Some(call) = pick_call(world, call, |call| call.is_waiting() && !is_offered(call)) {
                 world.act(Action::Prefer { call, agent });
             }
         }

@@ -93,7 +93,7 @@ fn redial_matches_e164_numbers() {
 }
 
 #[test]
-fn best_position_is_saved_and_used_once() {
+fn only_the_best_position_is_saved_and_it_is_used_once() {
     let mut world = World::new();
     let first = world.call("1005", "4008");
     world.call("1006", "4008");
@@ -155,7 +155,8 @@ fn position_survives_node_loss_and_restart() {
     let survivor = (1..=6).find(|index| world.state(|state| state.holder(crate::site::address(*index)) != Some(owner)));
     let survivor = survivor.expect("three nodes share the addresses");
     world.invite_at(survivor, "1006", "4008");
-    // No other node can take over the address, and calls never migrate between addresses.
+    // Bar the address on the other nodes so that the call is lost with its node: in this failover mode, a call cannot
+    // move to another address.
     let others: Vec<u64> = (1..=3).filter(|node| *node != owner.0).collect();
     let address = world.row(first).address;
     world.bar_address(address, &others);

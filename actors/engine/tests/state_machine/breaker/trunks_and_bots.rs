@@ -1,4 +1,5 @@
-//! Circuit breakers of trunks and bots, refunded attempts, and `cps_out`.
+//! Circuit breakers for trunks and bots, refunds of dial attempts after a provider failure, and the outbound call rate
+//! limit (`cps_out`).
 
 mod late_failures;
 
@@ -29,7 +30,7 @@ const NO_ROUTE: Cause = Cause { status: 404, q850: 3 };
 const MODES: [DiallingMode; 4] =
     [DiallingMode::Preview, DiallingMode::Progressive, DiallingMode::Predictive, DiallingMode::Agentless];
 
-/// A campaign with one attempt per lead. In agentless mode, callees are connected to a bot.
+/// Drives a campaign that allows one attempt per lead. In agentless mode, callees are connected to a bot.
 struct Dialer {
     world: World,
     mode: DiallingMode,
@@ -75,7 +76,7 @@ impl Dialer {
         for request in requests {
             change(world, request);
         }
-        for (call, leg, role) in ringing(world) {
+        for (call, leg, role) in ringing_legs(world) {
             if matches!(role, LegRole::Extension(_)) {
                 world.answer_leg(call, leg);
             }
@@ -86,7 +87,7 @@ impl Dialer {
     fn run(&mut self, seconds: u32, carrier: impl Fn(&str, &str) -> Cause) {
         for _ in 0..seconds * 2 {
             self.dial_round();
-            while let Some((call, leg, LegRole::Trunk(trunk, number))) = ringing(&self.world).into_iter().next() {
+            while let Some((call, leg, LegRole::Trunk(trunk, number))) = ringing_legs(&self.world).into_iter().next() {
                 let at = self.world.row(call).leg(leg).expect("ringing").started_at.0;
                 self.world.end_leg(call, leg, carrier(trunk.as_str(), &number));
                 self.invites.push((at, trunk.to_string(), number));
@@ -110,7 +111,7 @@ impl Dialer {
 
     /// Answers the first ringing call and reports `status` for its bot.
     fn answer_with_bot(&mut self, status: BotStatus) -> CallId {
-        let (call, leg, _) = ringing(&self.world).remove(0);
+        let (call, leg, _) = ringing_legs(&self.world).remove(0);
         self.world.answer_leg(call, leg);
         self.report_bot_status(call, status);
         call
@@ -127,7 +128,7 @@ impl Dialer {
     }
 }
 
-fn ringing(world: &World) -> Vec<(CallId, LegId, LegRole)> {
+fn ringing_legs(world: &World) -> Vec<(CallId, LegId, LegRole)> {
     world.state(|state| {
         let legs = state.calls.values().flat_map(|call| call.legs.iter().map(|leg| (call.id, leg)));
         legs.filter(|(_, leg)| leg.is_live() && leg.target.is_some() && leg.desired == DesiredLegState::Alert)
@@ -206,21 +207,21 @@ fn single_bad_number_has_bounded_retries() {
 }
 
 #[test]
-fn retry_after_blocks_only_automatic_calls_and_ringing_closes_breaker() {
+fn retry_after_blocks_automatic_calls_and_ringing_response_closes_breaker() {
     let mut dialer = Dialer::new(DiallingMode::Agentless, 1, |_| {});
     dialer.dial_round();
-    let (call, leg, _) = ringing(&dialer.world).remove(0);
+    let (call, leg, _) = ringing_legs(&dialer.world).remove(0);
     let response = CarrierResponse::Final("503 Overloaded".to_owned(), Some(20));
     dialer.world.observe(call, vec![Observation::Carrier { leg, response }]);
     dialer.world.end_leg(call, leg, Cause::FAILURE);
     dialer.run(19, |_, _| panic!("dialled before Retry-After"));
     assert!(dialer.blocked_by().ends_with("503 Overloaded"));
     let manual = dialer.world.call("1001", "0123456");
-    assert_eq!(ringing(&dialer.world).len(), 1);
+    assert_eq!(ringing_legs(&dialer.world).len(), 1);
     dialer.world.caller_hangs_up(manual);
     dialer.world.advance(2_000);
     dialer.dial_round();
-    let ((call, leg, _), response) = (ringing(&dialer.world).remove(0), CarrierResponse::Ringing);
+    let ((call, leg, _), response) = (ringing_legs(&dialer.world).remove(0), CarrierResponse::Ringing);
     dialer.world.observe(call, vec![Observation::Carrier { leg, response }]);
     assert!(dialer.is_breaker_open());
     dialer.world.advance(1_000);
@@ -260,7 +261,7 @@ fn node_failure_loses_no_leads() {
     for mode in MODES {
         let mut dialer = Dialer::new(mode, 1, |_| {});
         dialer.dial_round();
-        let owner = dialer.world.row(ringing(&dialer.world)[0].0).owner;
+        let owner = dialer.world.row(ringing_legs(&dialer.world)[0].0).owner;
         dialer.world.node_down(owner.0, 1);
         dialer.world.reconcile();
         assert_eq!(dialer.attempts_used(), 0);
@@ -300,7 +301,7 @@ fn repeated_rejection_by_healthy_bot_consumes_the_attempt() {
         (0..200)
             .find(|_| {
                 dialer.dial_round();
-                !ringing(&dialer.world).is_empty()
+                !ringing_legs(&dialer.world).is_empty()
             })
             .expect("a task is dialled");
         dialer.answer_with_bot(status)
@@ -320,7 +321,7 @@ fn three_hangups_without_audio_open_the_bot_breaker() {
     let mut dialer = Dialer::new(DiallingMode::Agentless, 3, |_| {});
     for _ in 0..3 {
         dialer.dial_round();
-        let (call, leg, _) = ringing(&dialer.world).remove(0);
+        let (call, leg, _) = ringing_legs(&dialer.world).remove(0);
         dialer.world.answer_leg(call, leg);
         dialer.world.end_leg(call, leg, Cause::NORMAL);
     }

@@ -1,4 +1,4 @@
-//! Attended transfer: a party with two calls joins their remote parties.
+//! Attended transfer: a party that is in two calls connects their two remote parties to each other.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::join::OtherLeg;
@@ -44,7 +44,7 @@ fn assert_bridged(world: &World, call: CallId, id: LegId, other: LegId) {
 
 #[test]
 fn attended_transfer_joins_two_calls() {
-    // The consultation call is on the same node, then on another.
+    // Covers a consultation call on the same node as the first call, and one on another node.
     for at in [1, 2] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
@@ -93,7 +93,7 @@ fn transfer_works_for_any_call_direction() {
             let [call_a, call_b] = calls;
             let (referred, replaced) = if refer_in_first { (call_a, call_b) } else { (call_b, call_a) };
             attended_transfer(&mut world, (referred.0, referred.1), (replaced.0, replaced.1));
-            // The final NOTIFY may go out on the call that ends.
+            // The final NOTIFY may be sent in the call that the transfer ends.
             assert_eq!(transfer_status(&world, referred.0, referred.1), Some(200), "{first:?} {second:?}");
             world.advance(limits::TRANSFER_GRACE_MS);
             let live: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
@@ -321,8 +321,8 @@ fn register_from(world: &mut World, extension: &str, host: u8) {
 }
 
 #[test]
-fn two_lines_join_only_if_registered_from_one_host() {
-    // The Contact host is the same in both cases.
+fn transfer_across_two_extensions_requires_the_same_source_host() {
+    // Only the source address differs between the cases; the Contact host is the same.
     for (host, status) in [(66, 200), (67, 603)] {
         let mut world = World::new();
         register_from(&mut world, "1002", 66);
@@ -396,7 +396,7 @@ fn recall_is_not_deferred_by_an_unrelated_call() {
 
 #[test]
 fn joined_call_survives_failover_in_every_stage() {
-    // Fail before the transfer, right after it, and after the transferor is cleared.
+    // The node fails before the transfer, right after it, or after the transferor's leg has been cleared.
     for stage in 0..3 {
         // Node 1 owns the call, node 2 the consultation call.
         for victim in [1, 2] {

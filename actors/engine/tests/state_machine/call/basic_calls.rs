@@ -145,7 +145,7 @@ fn unanswered_call_ends_at_the_ring_timeout() {
 }
 
 #[test]
-fn phone_call_and_recording_reports_are_proposer_local() {
+fn registration_call_and_recording_commands_are_proposer_local() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     world.caller_hangs_up(call);
@@ -172,7 +172,7 @@ fn phone_call_and_recording_reports_are_proposer_local() {
 }
 
 #[test]
-fn deadlines_of_ended_calls_use_tick_slack() {
+fn tick_for_an_ended_calls_deadline_is_delayed_by_slack() {
     let mut world = two_phones();
     let next = |world: &World| world.state(State::next_tick).expect("a pending tick");
     let call = world.call("1001", "1005");
@@ -535,7 +535,7 @@ fn call_is_unconfirmed_until_its_owner_admits_it() {
 }
 
 #[test]
-fn hangup_prompt_is_recorded_only_for_queued_callers() {
+fn audio_playing_at_hangup_is_recorded_only_for_queued_callers() {
     let mut world = World::with_agents(&[]);
     for (to, expected) in [("4008", Some(HangupPrompt::Music)), ("1002", None)] {
         let call = world.call("1001", to);

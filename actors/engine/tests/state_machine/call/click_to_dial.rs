@@ -9,7 +9,7 @@ use strowger_model::limits;
 use crate::harness::{Phone, World, expect_rejection, tenant};
 
 /// Registers 1001 to 1004; 1001 has two contacts.
-fn phones() -> World {
+fn world_with_phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004"] {
         world.register(extension, "desk", 3_600);
@@ -60,7 +60,7 @@ fn answer_at(world: &mut World, call: CallId, contact: &str) {
 
 #[test]
 fn extension_rings_first_then_the_destination() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = originate(&mut world, "1001", "1002");
     assert_eq!(world.call_state(call), "dialling");
     assert_eq!(ringing_contacts(&world, call), ["sip:1001@desk", "sip:1001@soft"]);
@@ -90,7 +90,7 @@ fn extension_rings_first_then_the_destination() {
 
 #[test]
 fn busy_destination_is_reported_to_the_originator() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     world.phones.insert("sip:1002@desk".into(), Phone::Refuses(486));
     let call = originate(&mut world, "1001", "1002");
     answer_at(&mut world, call, "sip:1001@desk");
@@ -100,7 +100,7 @@ fn busy_destination_is_reported_to_the_originator() {
 
 #[test]
 fn call_is_abandoned_if_the_extension_does_not_answer() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = originate(&mut world, "1001", "1002");
     let desk = world.leg_at(call, "sip:1001@desk");
     world.end_leg(call, desk, Cause::from_status(603));
@@ -115,7 +115,7 @@ fn call_is_abandoned_if_the_extension_does_not_answer() {
 
 #[test]
 fn invalid_click_to_dial_requests_are_refused() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     for (extension, to) in [
         ("1001", "777"),
         ("1001", "110"),
@@ -134,7 +134,7 @@ fn invalid_click_to_dial_requests_are_refused() {
 
 #[test]
 fn click_to_dial_can_do_directed_pickup() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = world.call("1003", "1002");
     world.advance(limits::PICKUP_AFTER_MS);
     let pickup = originate(&mut world, "1004", "*81002");
@@ -147,7 +147,7 @@ fn click_to_dial_can_do_directed_pickup() {
 
 #[test]
 fn outbound_call_is_charged_to_the_extension() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = originate(&mut world, "1001", "05550");
     answer_at(&mut world, call, "sip:1001@desk");
     assert_eq!(ringing_contacts(&world, call), ["sip:5550@127.0.0.80:5080"]);
@@ -160,7 +160,7 @@ fn outbound_call_is_charged_to_the_extension() {
 
 #[test]
 fn originated_call_survives_failover_in_every_stage() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = originate(&mut world, "1001", "1002");
     for incarnation in 1..=3 {
         let owner = world.row(call).owner;
@@ -185,7 +185,7 @@ fn originated_call_survives_failover_in_every_stage() {
 
 #[test]
 fn call_ends_if_phone_unregistered_before_failover() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let call = originate(&mut world, "1002", "1003");
     world.register("1002", "desk", 0);
     world.node_down(world.row(call).owner.0, 1);
@@ -198,7 +198,7 @@ fn call_ends_if_phone_unregistered_before_failover() {
 
 #[test]
 fn new_owner_dials_the_destination_after_failover() {
-    let mut world = phones();
+    let mut world = world_with_phones();
     let destination = "sip:1002@desk".to_owned();
     world.phones.insert(destination, Phone::Answers);
     let call = originate(&mut world, "1001", "1002");

@@ -1,4 +1,5 @@
-//! An answered caller whose target fails gets voicemail, the menu or an announcement.
+//! When a call has already been answered and its destination then fails, the caller is sent to voicemail, returned to
+//! the IVR menu or played an announcement.
 
 mod generated;
 mod stranded;
@@ -57,7 +58,7 @@ fn failed_target_returns_to_menu_with_latest_reason() {
 }
 
 #[test]
-fn failed_choice_is_not_self_service_and_timeouts_do_not_loop() {
+fn failed_menu_target_counts_as_failed_and_timeouts_do_not_loop() {
     let mut site = attendant_site();
     let menu = site.menus.entry(MenuName::from("main")).or_default();
     menu.otherwise = IvrTarget::To(extension("1008"));

@@ -1,4 +1,4 @@
-//! Statements that price dials, agentless minutes, surveys and agent hours.
+//! Client statements for outbound campaigns: billing per dial, agentless minute, survey and agent hour.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Cause, LegRole};
@@ -16,8 +16,8 @@ use crate::pbx::transfer::{hang_up, refer};
 use crate::recording::policy::answer_all;
 use crate::statistics::attribution;
 
-/// The total at a price of 1,000 per unit.
-fn billed(cdrs: &[CdrRow], per: PricedUnit) -> u64 {
+/// The total billed for `cdrs` at a price of 1,000 per unit of `per`.
+fn billed_total(cdrs: &[CdrRow], per: PricedUnit) -> u64 {
     let client = ClientSpec { prices: vec![PriceSpec { per, amount: 1_000 }], ..ClientSpec::default() };
     let terms = BillingTerms::new(TimeMs(0), client, Default::default());
     let mut builder = StatementBuilder::default();
@@ -32,7 +32,8 @@ fn agentless_calls_are_billed_without_their_personal_data() {
     let mut world = ivr_campaign(|spec| {
         spec.content.quotas.insert("score=5".to_owned(), 1);
     });
-    // Complete, over quota, partial, and lost while ringing.
+    // The four calls are a completed survey, a survey over its quota, a partial survey, and a call lost to a node
+    // failure while ringing.
     for (n, answers) in ["15", "25", "1", ""].into_iter().enumerate() {
         add(&mut world, &format!("+86106234000{n}"));
         let call = dial_round(&mut world)[0];
@@ -57,7 +58,7 @@ fn agentless_calls_are_billed_without_their_personal_data() {
     }
     let units =
         [PricedUnit::Dial, PricedUnit::AgentlessMinute, PricedUnit::Survey, PricedUnit::AgentHour, PricedUnit::Call];
-    assert_eq!(units.map(|per| billed(&cdrs, per)), [4_000, 3_000, 1_000, 0, 0]);
+    assert_eq!(units.map(|per| billed_total(&cdrs, per)), [4_000, 3_000, 1_000, 0, 0]);
 }
 
 #[test]
@@ -76,7 +77,7 @@ fn agent_hours_cover_dialling_talk_and_wrap_up() {
     world.end_leg(call, leg, Cause::NORMAL);
     world.advance(60_000);
     let units = [PricedUnit::AgentHour, PricedUnit::Dial, PricedUnit::AgentlessMinute];
-    assert_eq!(units.map(|per| billed(&world.cdrs(), per)), [20, 1_000, 0], "73 s are 0.020 hours");
+    assert_eq!(units.map(|per| billed_total(&world.cdrs(), per)), [20, 1_000, 0], "73 s are 0.020 hours");
 }
 
 #[test]
@@ -105,7 +106,7 @@ fn rerouted_dial_is_billed_only_if_invite_was_sent() {
         let second = second.expect("the other trunk is tried").id;
         world.answer_leg(call, second);
         hang_up(&mut world, call, second);
-        assert_eq!(billed(&world.cdrs(), PricedUnit::Dial), total);
+        assert_eq!(billed_total(&world.cdrs(), PricedUnit::Dial), total);
     }
 }
 
@@ -142,6 +143,6 @@ fn answering_machine_outcome_bills_a_dial_but_no_contact() {
     let call = complete_call(&mut world);
     for (outcome, totals) in [(MACHINE_OUTCOME, [1_000, 0]), ("order", [1_000, 1_000])] {
         set_outcome(&mut world, call, outcome);
-        assert_eq!([PricedUnit::Dial, PricedUnit::Call].map(|per| billed(&world.cdrs(), per)), totals);
+        assert_eq!([PricedUnit::Dial, PricedUnit::Call].map(|per| billed_total(&world.cdrs(), per)), totals);
     }
 }

@@ -45,7 +45,7 @@ fn staffed_world(site: &Site) -> World {
     world
 }
 
-/// A call of 70 s, followed by a retention tick.
+/// Runs a 70 s queue call, then advances the clock far enough for the retention job to run.
 fn serve_call(world: &mut World, number: &str) -> CallId {
     let call = world.call(CALLER, number);
     world.agent_answers(call);
@@ -117,7 +117,7 @@ fn statement_omits_outcomes_chosen_for_another_client() {
 }
 
 #[test]
-fn toll_free_minutes_and_rental_are_costs() {
+fn toll_free_minutes_and_trunk_rental_count_as_costs() {
     let mut site = two_clients(|acme| acme.trunk_rental = [("out".into(), 150_000_000)].into());
     site.tariff.inbound = [(ACME.to_owned(), 40_000)].into();
     let mut world = staffed_world(&site);
@@ -160,7 +160,7 @@ fn full_storage_quota_stops_only_that_clients_recording() {
 fn client_retention_spares_other_clients_and_legal_holds() {
     let mut world = staffed_world(&two_clients(|acme| (acme.records_days, acme.recordings_days) = (Some(1), Some(1))));
     world.check_every = 0;
-    // More than one page of CDRs that must be retained.
+    // Creates a full pruning batch of CDRs that must be retained, ahead of those that expire.
     for _ in 0..RECORDS_PRUNED_PER_TICK {
         world.invite_at(1, "1001", "1003");
     }

@@ -128,7 +128,7 @@ fn each_call_is_billed_at_the_prices_then_in_effect() {
 }
 
 #[test]
-fn outbound_calls_are_costs_of_the_extensions_client() {
+fn outbound_call_costs_are_attributed_to_the_extensions_client() {
     let mut site = outsourced(two_trunks(5));
     let phone = site.extensions.get_mut(&Extension::from("1001"));
     phone.expect("a configured extension").client = Some(acme());

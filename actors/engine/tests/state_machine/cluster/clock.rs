@@ -15,7 +15,7 @@ const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
 const YEAR: i64 = 365 * DAY;
 
-/// Restarts with all clocks a year ahead.
+/// Simulates a cluster restart with all clocks set a year ahead.
 pub fn boot_a_year_ahead(world: &mut World) {
     step_clock(world, YEAR, StepCause::Start);
     world.advance(120_000);
@@ -46,15 +46,16 @@ fn world_with_cdr() -> World {
     world
 }
 
-/// Advances the running clock by `ms` and counts the remaining CDRs.
+/// Lets `ms` elapse normally, without a clock step, and counts the CDRs that retention has kept.
 fn cdrs_after(world: &mut World, ms: u64) -> usize {
     world.now += ms;
     world.advance(120_000);
     world.cdrs().len()
 }
 
-/// Returns the offer timeout (s), the wait and talk time of an answered call (ms), and its wrap-up time (s).
-fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
+/// Runs two queue calls, invoking `disturb` in each phase. Returns the offer timeout (s), the wait time (ms), the talk
+/// time (ms) and the wrap-up time (s).
+fn measure_call_timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
     let seconds_in = |world: &mut World, state: AgentState| {
         let is_over = |_: &u64| {
             world.advance(1_000);
@@ -84,13 +85,13 @@ fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
 
 #[test]
 fn timers_and_durations_survive_any_clock_step() {
-    let expected = timings(|_| {});
+    let expected = measure_call_timings(|_| {});
     assert!(expected[0] > 1 && expected[3] > 1, "{expected:?}");
     assert_eq!(expected[1..3], [2_000, 5_000]);
     for by_ms in [YEAR, -YEAR, 2 * HOUR, -2 * HOUR, 1_500, -1_500] {
         for cause in [StepCause::Jump, StepCause::LateMajority, StepCause::Start] {
             let is_downtime = cause == StepCause::Start && by_ms == 1_500;
-            let actual = timings(|world| step_clock(world, by_ms, cause));
+            let actual = measure_call_timings(|world| step_clock(world, by_ms, cause));
             assert_eq!(actual == expected, !is_downtime, "{by_ms} ms, {cause:?}: {actual:?}");
         }
     }
@@ -104,7 +105,7 @@ fn callback_aged_by_downtime_precedes_a_newer_call() {
     let origin = callback::request_callback(&mut world, "1005");
     step_clock(&mut world, 2 * HOUR, StepCause::Start);
     callback::sign_in_bob(&mut world);
-    assert!(callback::attempt(&world, origin).is_some());
+    assert!(callback::current_attempt(&world, origin).is_some());
     assert!(world.row(call).is_waiting());
 }
 
@@ -133,7 +134,7 @@ fn weekend_power_off_needs_no_date_confirmation() {
 }
 
 #[test]
-fn repeated_short_jumps_add_up() {
+fn small_clock_jumps_accumulate_as_unconfirmed_time() {
     let mut world = world_with_cdr();
     for _ in 0..20 {
         step_clock(&mut world, 2 * DAY, StepCause::Start);
@@ -168,7 +169,7 @@ fn backdated_records_get_their_full_retention_period() {
 }
 
 #[test]
-fn step_back_recovers_from_a_future_timestamp() {
+fn backward_clock_step_recovers_from_a_future_timestamp() {
     let mut world = World::with_agents(&["amy"]);
     world.now += YEAR.unsigned_abs();
     world.register("1001", "desk", 3_600);

@@ -26,7 +26,7 @@ fn site_with(change: impl Fn(&mut TrunkSpec)) -> Site {
     site
 }
 
-fn is_continued(mut world: World) -> bool {
+fn is_invite_continued_after_failover(mut world: World) -> bool {
     let (call, leg) = ring_customer(&mut world);
     kill_owner(&mut world, call);
     assert!(world.row(call).is_ringing());
@@ -79,7 +79,7 @@ fn continued_customer_first_call_tries_the_next_destination() {
 }
 
 #[test]
-fn only_a_repeatable_invite_is_continued() {
+fn invite_is_continued_only_if_new_owner_can_reproduce_it() {
     for (uri, expected) in [
         ("sip:192.0.2.1;transport=UDP", true),
         ("sip:[2001:db8::1]", true),
@@ -90,7 +90,7 @@ fn only_a_repeatable_invite_is_continued() {
         let direct = site_with(|trunk| trunk.destinations = vec![WeightedEntry::unweighted(uri.to_owned())]);
         let proxied = site_with(|trunk| trunk.outbound_proxy = Some(uri.to_owned()));
         for site in [direct, proxied] {
-            assert_eq!(is_continued(World::with_site(site)), expected, "{uri}");
+            assert_eq!(is_invite_continued_after_failover(World::with_site(site)), expected, "{uri}");
         }
     }
     for site in [
@@ -98,7 +98,7 @@ fn only_a_repeatable_invite_is_continued() {
         site_with(|trunk| trunk.secure = EncryptionPolicy::Preferred),
         Site { failover: FailoverMode::Reinvite, ..site() },
     ] {
-        assert!(!is_continued(World::with_site(site.clone())));
+        assert!(!is_invite_continued_after_failover(World::with_site(site.clone())));
         let mut world = World::with_site(site);
         world.register("1001", "desk", 3_600);
         let call = place_call(&mut world, customer_first("1001"));
@@ -108,14 +108,14 @@ fn only_a_repeatable_invite_is_continued() {
 }
 
 #[test]
-fn invite_is_redialled_at_level_2_or_if_phone_originated() {
+fn leg_is_redialled_at_feature_level_2_or_if_phone_originated() {
     let mut world = World::empty();
     for node in 1..=3 {
         world.node_up(node, 1);
     }
     world.propose(Command::RaiseLevel { level: 2 });
     world.apply_site(site(), 0);
-    assert!(!is_continued(world));
+    assert!(!is_invite_continued_after_failover(world));
 
     let mut world = World::new();
     let call = world.call("1001", "030123456");

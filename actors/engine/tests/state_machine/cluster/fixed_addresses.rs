@@ -25,7 +25,7 @@ fn use_reinvite_failover(world: &mut World) {
     world.apply_site(site, base);
 }
 
-/// Bars each address on every node except its current holder.
+/// Bars each address on every node except its current holder, so that no address can move.
 fn pin_addresses(world: &mut World) {
     for (address, (holder, _)) in epochs(world) {
         let holder = holder.expect("held");
@@ -164,7 +164,7 @@ fn calls_do_not_move_again_when_their_old_address_does() {
 }
 
 #[test]
-fn undetected_restart_keeps_the_nodes_addresses() {
+fn node_restarted_before_failure_detection_keeps_its_addresses() {
     let (mut world, calls, _) = busy_cluster();
     use_reinvite_failover(&mut world);
     pin_addresses(&mut world);
@@ -217,7 +217,7 @@ fn barred_address_is_tried_on_each_node_in_turn() {
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let restarted = Replica::restored(&world.replica.rows);
     assert_eq!(restarted.dump(), world.replica.dump());
-    // A restarted node may have been given the address in the meantime.
+    // A restart clears the bar, because the address may have been configured on that machine in the meantime.
     world.node_down(second.0, 1);
     world.node_up(second.0, 2);
     assert_eq!(holder(&world), Some(second));
@@ -228,7 +228,7 @@ fn barred_address_is_tried_on_each_node_in_turn() {
         reason: AddressBarReason::NotLocal,
     });
     assert_eq!(stale, Reply::Refused(Rejection::Stale));
-    // With floating addresses, any node can hold them.
+    // After a switch to floating addresses, any node can hold the address again.
     world.bar_address(at, &[second.0]);
     assert_eq!(holder(&world), None);
     let base = world.state(|state| state.sites[&tenant()].version);

@@ -1,4 +1,5 @@
-//! Host reports from nodes: barred addresses, networks and disk status.
+//! Host status reported by nodes: addresses that a node cannot hold (barred addresses), attached networks and disk
+//! space.
 
 use std::net::IpAddr;
 
@@ -195,7 +196,7 @@ fn voicemail_announces_full_if_all_disks_are_full() {
 }
 
 #[test]
-fn pinned_address_returns_and_stays_through_a_drain() {
+fn pinned_address_is_assigned_to_its_node_even_when_drained() {
     let mut world = World::new();
     let holder_with = |world: &mut World, pinned| {
         let host = HostReport { pinned, ..HostReport::default() };
@@ -239,7 +240,7 @@ fn routed_address_must_be_outside_the_nodes_subnets() {
 }
 
 #[test]
-fn routed_serial_rises_even_when_the_epoch_restarts() {
+fn routed_address_serial_increases_even_when_the_epoch_resets() {
     let mut world = World::new();
     let at = ip("198.51.100.7");
     let row = |world: &World| world.state(|state| state.addresses[&at].clone());
@@ -256,7 +257,7 @@ fn routed_serial_rises_even_when_the_epoch_restarts() {
 }
 
 #[test]
-fn routed_address_fails_over_until_the_last_node() {
+fn routed_address_fails_over_but_stays_on_the_last_candidate() {
     for reason in [AddressBarReason::NoBgpSession, AddressBarReason::HookFailed] {
         let (mut world, at) = (World::new(), address(1));
         for is_last in [false, false, true] {

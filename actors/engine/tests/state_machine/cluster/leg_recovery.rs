@@ -1,4 +1,4 @@
-//! Phones that lose their dialog in a re-INVITE failover.
+//! Leg recovery for phones that lose their SIP dialog during a re-INVITE failover.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::Audio;
@@ -17,7 +17,7 @@ use crate::pbx::consult::dial_in_call;
 use crate::pbx::forwarding;
 use crate::pbx::transfer::{establish_call, hang_up, leg_audio, phones};
 
-/// A recorded queue call answered by Amy. Returns the call, the caller's leg and hers.
+/// Sets up a recorded queue call that Amy has answered. Returns the call, the caller's leg and Amy's leg.
 fn queue_call() -> (World, CallId, LegId, LegId) {
     let mut site = site();
     site.failover = FailoverMode::Reinvite;
@@ -220,7 +220,7 @@ fn callback_customer_is_requeued_and_not_called_again() {
     world.register("1005", "desk", 36_000);
     let origin = callback::request_callback(&mut world, "1005");
     callback::sign_in_bob(&mut world);
-    let call = callback::attempt(&world, origin).expect("Bob is free");
+    let call = callback::current_attempt(&world, origin).expect("Bob is free");
     let customer = world.leg_at(call, "sip:1005@desk");
     world.answer_leg(call, customer);
     world.agent_answers(call);

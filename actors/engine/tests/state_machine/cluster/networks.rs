@@ -1,4 +1,4 @@
-//! Address groups across several networks.
+//! Service addresses on several networks, which are grouped so that they fail over together.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ fn carrier_address(n: u8) -> IpAddr {
     IpAddr::from([10, 1, 1, n])
 }
 
-/// Three phone addresses, and these carrier addresses.
+/// A site with three service addresses on the phone network, and one on the carrier network for each of `hosts`.
 fn site_with_carrier(hosts: &[u8]) -> Site {
     let mut site = site();
     site.service_addresses.truncate(3);
@@ -49,7 +49,7 @@ fn holder_count(world: &World) -> usize {
     (1..=3).map(|n| holder(world, address(n))).collect::<BTreeSet<_>>().len()
 }
 
-/// For each phone address, the carrier address that new calls use.
+/// For each service address on the phone network, the address on the carrier network that new calls use.
 fn carrier_addresses(world: &World) -> [Option<IpAddr>; 3] {
     [1, 2, 3]
         .map(|n| world.state(|state| state.address_on_network(address(n), carrier_address(1), carrier_address(99))))
@@ -94,7 +94,7 @@ fn level_raise_merges_groups_without_dropping_calls() {
 }
 
 #[test]
-fn merge_waits_for_a_call_that_cannot_move() {
+fn group_merge_waits_for_a_call_that_cannot_move() {
     let mut world = cluster(3, [BOTH_NETWORKS; 3], site_with_carrier(&[]));
     world.register("1002", "desk", 3_600);
     world.checkpoints_invites = false;
@@ -109,7 +109,7 @@ fn merge_waits_for_a_call_that_cannot_move() {
 }
 
 #[test]
-fn split_waits_for_older_legs_only() {
+fn group_split_waits_only_for_calls_that_predate_it() {
     let mut world = cluster(3, [BOTH_NETWORKS; 3], site_with_carrier(&[1]));
     let older = queue_call(&mut world, 1);
     world.apply_site(site_with_carrier(&[3, 2, 1]), 1);
@@ -183,7 +183,7 @@ fn reinvite_mode_groups_addresses_by_machine() {
 }
 
 #[test]
-fn one_declared_network_turns_inference_off() {
+fn declaring_a_network_disables_network_inference() {
     let mut site = site_with_carrier(&[1]);
     let addresses = site.service_addresses.clone();
     site.networks.insert("campus".into(), NetworkSpec { addresses, peers: Vec::new() });

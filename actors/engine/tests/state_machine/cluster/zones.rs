@@ -1,4 +1,5 @@
-//! Failover out of a zone, and failback.
+//! Zone-aware address placement: failover out of a failed zone, and failback to the preferred zone after the hold-down
+//! period.
 
 use strowger_model::cluster::host::HostReport;
 use strowger_model::cluster::zone::HOLD_DOWN_MS;
@@ -45,7 +46,7 @@ fn zoned_world() -> World {
     world
 }
 
-/// All six addresses prefer `zone` and have settled there.
+/// Sets `zone` as the preferred zone of all six addresses, and waits out the hold-down period so that they move there.
 fn world_preferring(zone: &str) -> World {
     let mut world = zoned_world();
     edit_site(&mut world, |site| site.preferred_zones = (1..=6).map(|n| (address(n), zone.to_owned())).collect());
@@ -53,7 +54,7 @@ fn world_preferring(zone: &str) -> World {
     world
 }
 
-/// The south zone has just recovered from an outage.
+/// The preferred south zone has just recovered from an outage, so failback is waiting for the hold-down period to end.
 fn world_in_hold_down() -> World {
     let mut world = world_preferring("south");
     world.node_down(3, 1);
@@ -144,7 +145,7 @@ fn ringing_calls_delay_failback_only_briefly() {
 }
 
 #[test]
-fn repeated_refusals_double_the_hold_down() {
+fn hold_down_doubles_each_time_an_address_is_barred() {
     let mut world = world_preferring("south");
     for factor in [1, 2, 4] {
         world.bar_address(address(1), &[3]);

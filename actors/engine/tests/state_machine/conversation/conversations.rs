@@ -1,4 +1,5 @@
-//! Conversations: shared fixtures, and random histories with a restart before every step.
+//! Shared fixtures for the conversation tests, and a property test that restarts a replica before every step of a
+//! random command sequence.
 
 mod erasure_scope;
 mod fax;
@@ -82,7 +83,7 @@ fn receive(world: &mut World, message: InboundMessage) -> InteractionId {
     commit(world, Change::Receive(message)).message.conversation
 }
 
-fn customer_writes(world: &mut World, account: &str, from: &str) -> InteractionId {
+fn receive_customer_message(world: &mut World, account: &str, from: &str) -> InteractionId {
     receive(world, inbound(account, from, "你好"))
 }
 
@@ -129,7 +130,7 @@ fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usi
     let agent = ["amy", "bob", "dan"][n % 3];
     match kind {
         3 if n.is_multiple_of(2) => presence::toggle_any(world, n / 2),
-        0..=3 => ids.push(customer_writes(world, [CHAT, EMAIL, SMS][n % 3], &format!("v{}", n % 7))),
+        0..=3 => ids.push(receive_customer_message(world, [CHAT, EMAIL, SMS][n % 3], &format!("v{}", n % 7))),
         4 => drop(world.sign_in(agent)),
         5 => drop(world.act(Action::SignOut { agent: agent.into() })),
         6 => drop(world.act(Action::Pause { agent: agent.into(), reason: String::new() })),
@@ -170,7 +171,7 @@ proptest! {
     #[test]
     fn restarted_replica_routes_identically(steps in prop::collection::vec((0..25_u8, 0..120_usize), 60)) {
         let mut world = staffed_world(&["amy", "bob"]);
-        let mut ids = vec![customer_writes(&mut world, CHAT, "first")];
+        let mut ids = vec![receive_customer_message(&mut world, CHAT, "first")];
         for (kind, n) in steps {
             let (mut restarted, from) = (Replica::restored(&world.replica.rows), world.log.len());
             random_step(&mut world, &mut ids, kind, n);

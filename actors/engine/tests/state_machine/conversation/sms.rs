@@ -26,7 +26,7 @@ fn change(world: &mut World, change: ConversationChange) -> Reply {
     world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) })
 }
 
-/// Stores `parts` and returns the texts still pending.
+/// Stores `parts` of a two-part SMS, and returns the text of each message whose reassembly is still pending.
 fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
     for &(number, text) in parts {
         let envelope = SmsEnvelope { to: None, account: ACCOUNT.into(), from: NUMBER.into(), reference: 1, total: 2 };
@@ -58,7 +58,7 @@ fn send(world: &mut World, to: &str, length: usize) -> Reply {
 }
 
 #[test]
-fn redelivery_is_dropped_but_reused_reference_is_not() {
+fn redelivered_part_is_dropped_but_reused_reference_is_accepted() {
     let mut world = world();
     assert_eq!(store(&mut world, &[(2, "b"), (2, "b"), (1, "a")]), [b"ab"]);
     let id = world.state(|state| *state.sms_parts.keys().next().expect("stored"));

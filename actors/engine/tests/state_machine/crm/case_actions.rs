@@ -1,4 +1,5 @@
-//! Case actions run once, surface their failures, and are suppressed on import and restore.
+//! Case actions: each runs once, a failure is recorded as a failed job, and imports and restores do not trigger them
+//! again.
 
 use strowger_model::command::{Command, CrmChange, Rejection, Reply};
 use strowger_model::conversation::{
@@ -80,7 +81,7 @@ fn response_is_stored_once_and_starts_the_next_action() {
     let run = case(&world, id).actions.remove(0);
     assert_eq!(job_state(&world, &run), Some(JobState::Pending));
     assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
-    // A former leader reports late.
+    // A late status report arrives from a former leader.
     let late = JobStatus::new(Job::new(run.item(), id), JobState::Retrying, "timeout");
     world.propose(Command::Jobs(run.queue(), JobChange::Record(late)));
     assert_eq!(complete(&mut world, &run, "8"), Reply::Refused(Rejection::Stale));
@@ -288,7 +289,7 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
 }
 
 #[test]
-fn reversing_a_trigger_cancels_its_task() {
+fn task_is_cancelled_when_its_trigger_no_longer_applies() {
     let task = |name, on| action(name, on, CaseEffect::Task("check".into()));
     let mut world = world(vec![task("survey", CaseTrigger::Closed), task("rebook", CaseTrigger::NoShow)]);
     let id = open(&mut world, case_for_lee("repair"));
@@ -312,7 +313,7 @@ fn reversing_a_trigger_cancels_its_task() {
 }
 
 #[test]
-fn corrected_customer_is_texted_on_their_mobile() {
+fn changing_case_customer_sends_sms_to_the_new_customers_mobile() {
     let mut world = world(vec![
         action("call", CaseTrigger::Opened, CaseEffect::Task("check".into())),
         sms(CaseTrigger::Waiting, "{number}"),

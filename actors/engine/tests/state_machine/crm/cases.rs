@@ -124,18 +124,18 @@ fn wrap_up_submission_is_atomic() {
         is_done: true,
     };
     let before = snapshot(&world);
-    let mut invalid_requests = [submission(), submission(), submission(), submission(), submission(), submission()];
-    invalid_requests[0].outcome = Some("unheard".to_owned());
-    invalid_requests[1].note = Some("x".repeat(NOTE_BYTES + 1));
-    invalid_requests[2].case = Some(CaseChange::Open(NewCase::new("boat".into())));
-    invalid_requests[3].outcome = None;
-    invalid_requests[4].agent = Some(AgentId::from("bob"));
-    // Nothing was offered.
-    invalid_requests[5].offer = Some(OfferResult::Accepted);
-    for invalid_requests in invalid_requests {
-        let reply = crm(&mut world, CrmChange::SubmitWrapUp(Box::new(invalid_requests.clone())));
-        assert!(matches!(reply, Reply::Refused(_)), "{invalid_requests:?}: {reply:?}");
-        assert_eq!(snapshot(&world), before, "{invalid_requests:?} was partly applied");
+    let mut invalid_request = [submission(), submission(), submission(), submission(), submission(), submission()];
+    invalid_request[0].outcome = Some("unheard".to_owned());
+    invalid_request[1].note = Some("x".repeat(NOTE_BYTES + 1));
+    invalid_request[2].case = Some(CaseChange::Open(NewCase::new("boat".into())));
+    invalid_request[3].outcome = None;
+    invalid_request[4].agent = Some(AgentId::from("bob"));
+    // An offer result is invalid here, because no offer was made to the customer.
+    invalid_request[5].offer = Some(OfferResult::Accepted);
+    for invalid_request in invalid_request {
+        let reply = crm(&mut world, CrmChange::SubmitWrapUp(Box::new(invalid_request.clone())));
+        assert!(matches!(reply, Reply::Refused(_)), "{invalid_request:?}: {reply:?}");
+        assert_eq!(snapshot(&world), before, "{invalid_request:?} was partly applied");
     }
 
     let index = world.index;
@@ -152,7 +152,7 @@ fn wrap_up_submission_is_atomic() {
     assert_eq!(case.content.customer, Some("lee".into()));
     assert_eq!(case.content.owner, Some(CaseOwner::Agent("amy".into())));
     assert_eq!(case.calls, [call]);
-    // The outcome opens no second case besides the agent's.
+    // The agent has already opened a case, so the `complaint` outcome does not open another.
     assert_eq!(cases_in(&world, CaseList::All).len(), 1);
 }
 
@@ -326,7 +326,7 @@ fn due_date_events_fire_once_across_failover() {
 }
 
 #[test]
-fn due_dates_are_announced_in_batches() {
+fn overdue_events_are_emitted_in_batches() {
     let mut world = world(site());
     let count = CASE_BATCH + 3;
     let due = Some(TimeMs(world.now + HOUR));
@@ -389,14 +389,14 @@ fn case_edits_are_validated_and_versioned() {
     assert_eq!(stored.content.step, "Answer");
     assert_eq!(stored.step_due, Some(TimeMs(world.now + 3 * HOUR)));
     assert_eq!(stored.notes.len(), 1);
-    let mut invalid_edits = [request(), request(), request(), request()];
-    invalid_edits[0].step = Some(CaseStepTarget::Next);
-    invalid_edits[1].due = Some(TimeMs(world.now));
-    invalid_edits[2].owner = Some(CaseOwner::Agent("zoe".into()));
-    invalid_edits[3].expected = Some(1);
-    for invalid_edits in invalid_edits {
-        let reply = edit(&mut world, invalid_edits.clone());
-        assert!(matches!(reply, Reply::Refused(_)), "{invalid_edits:?}: {reply:?}");
+    let mut invalid_edit = [request(), request(), request(), request()];
+    invalid_edit[0].step = Some(CaseStepTarget::Next);
+    invalid_edit[1].due = Some(TimeMs(world.now));
+    invalid_edit[2].owner = Some(CaseOwner::Agent("zoe".into()));
+    invalid_edit[3].expected = Some(1);
+    for invalid_edit in invalid_edit {
+        let reply = edit(&mut world, invalid_edit.clone());
+        assert!(matches!(reply, Reply::Refused(_)), "{invalid_edit:?}: {reply:?}");
     }
     let close = CaseEdit {
         state: Some(CaseState::Closed),
@@ -458,7 +458,7 @@ fn attaching_a_customer_links_the_calls_case() {
     assert_eq!(case(&world, id).content.customer, Some("lee".into()));
 }
 
-/// An unknown caller complains, then calls again. Returns the case and the new call.
+/// Opens a complaint for an unknown caller, who then calls again. Returns the case and the second call.
 fn unknown_repeat_caller(world: &mut World) -> (CaseId, CallId) {
     let call = world.call(UNKNOWN_NUMBER, "4008");
     let new = NewCase { call: Some(call), ..NewCase::new("complaint".into()) };

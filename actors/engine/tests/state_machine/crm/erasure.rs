@@ -90,7 +90,7 @@ pub fn erasure_id(reply: Reply) -> ErasureId {
     }
 }
 
-/// The rows of `table` that mention the subject, as a node's scan finds them.
+/// The rows of `table` that mention the data subject, found with the same scanner that a node uses.
 fn find_matches(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
     let (subject, site) = world.state(|state| {
         let subject = state.erasures[&id].subject.clone();
@@ -143,7 +143,7 @@ pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
     finish_erasure(world, id);
     crate::encoding::tables::assert_as_declared(&world.replica, "after the erasure");
     let mut receipt = erasure(world, id).tables;
-    // The erasure also redacts its own events.
+    // The erasure also redacts the events that it emits itself, so the receipt counts more events than the preview.
     let [expected, events] =
         [&mut preview, &mut receipt].map(|tables| tables.remove("event").unwrap_or_default().redacted);
     assert!(expected < events);
@@ -155,7 +155,7 @@ fn erasure(world: &World, id: ErasureId) -> ErasureRow {
     world.state(|state| state.erasures[&id].clone())
 }
 
-/// Each occurrence of one of `needles` in any row, with its table.
+/// Searches all rows for `needles`, and returns the table and the needle of each match.
 fn find_mentions(world: &World, needles: &[&[u8]]) -> Vec<(Table, String)> {
     let contains = |bytes: &[u8], needle: &[u8]| bytes.windows(needle.len()).any(|window| window == needle);
     let mut found = Vec::new();
@@ -504,7 +504,7 @@ fn reapplied_erasure_keeps_its_id_requester_and_client() {
 }
 
 #[test]
-fn confirmation_waits_only_for_the_subjects_archive_objects() {
+fn erasure_completion_waits_only_for_the_subjects_archive_objects() {
     let mut world = world();
     let call = completed_call(&mut world);
     let annas_recording = world.cdr(call).recording.expect("a recording");

@@ -91,7 +91,7 @@ fn customer(world: &World, id: &str) -> Option<Customer> {
     read_customer(&world.replica.rows, &tenant(), &CustomerId::from(id))
 }
 
-/// The pending write-backs: each key's sequence number and call.
+/// The sequence number and call of each pending write-back.
 fn write_backs(world: &World) -> Vec<(u64, CallId)> {
     let prefix = keys::write_backs(&tenant(), &CrmName::from("own"));
     let rows = world.replica.rows.scan(Table::WriteBack, &prefix, None, usize::MAX);
@@ -204,7 +204,7 @@ fn lookup_does_not_override_a_manual_attachment() {
 }
 
 #[test]
-fn caller_does_not_wait_for_a_signed_out_new_owner() {
+fn caller_does_not_wait_for_a_new_account_owner_who_is_signed_out() {
     let mut world = crm_world();
     let call = world.call(LEE, "4008");
     respond(&mut world, call, Some(lee()));

@@ -232,7 +232,7 @@ fn undo_journal_expires() {
 }
 
 #[test]
-fn sealed_level_writes_no_journal() {
+fn import_at_feature_level_2_writes_no_undo_journal() {
     let mut world = World::empty();
     world.node_up(1, 1);
     world.propose(Command::RaiseLevel { level: 2 });

@@ -1,5 +1,5 @@
-//! Merging duplicate customers: all data moves to the survivor, in batches if needed, and nothing is dialled or counted
-//! twice.
+//! Merging duplicate customers: all data moves to the surviving customer, in batches if needed, and nothing is dialled
+//! or counted twice.
 
 use strowger_model::command::{CrmChange, NewOptOut, Rejection, Reply, TaskChange, TaskReply};
 use strowger_model::crm::case::CaseList;
@@ -197,7 +197,7 @@ fn merges_can_be_chained_and_reversed() {
 }
 
 #[test]
-fn syncing_unmerged_source_rows_keeps_both_numbers() {
+fn sync_from_a_source_that_still_has_duplicates_keeps_both_numbers() {
     let mut world = World::new();
     let run_sync = |world: &mut World, city: &str| {
         let mut sync = batch(0, &[1, 2], true);
@@ -274,7 +274,7 @@ fn merged_id_can_be_reused_only_by_explicit_creation() {
     let put_lee = |expected| CrmChange::Put { profile: profile("lee", &[LEE]), expected };
     let reply = crm(&mut world, put_lee(None));
     assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "{reply:?}");
-    // The merge was a mistake. Version numbering resumes where it left off.
+    // Recreate the customer, as after a mistaken merge. Its version number continues from before the merge.
     let created = Reply::Customer { id: "lee".into(), version: 2 };
     assert_eq!(crm(&mut world, put_lee(Some(0))), created);
     assert_eq!(merge_redirect(&world, "lee"), None);

@@ -237,7 +237,7 @@ fn reimport_preserves_manual_record_edits() {
 }
 
 #[test]
-fn facts_are_typed_chronological_and_linked() {
+fn customer_facts_have_typed_fields_dated_records_and_links() {
     let mut site = site();
     let age = FieldSpec::new("age", "Age", FieldType::Number);
     site.records.customer_fields.push(age);
@@ -273,7 +273,8 @@ fn facts_are_typed_chronological_and_linked() {
     assert!(facts.contacts.iter().all(|interaction| interaction.queue == support));
 }
 
-/// A Shanghai company with custom fields, and Lee, who has bought the same product twice.
+/// Sets up a site in the Shanghai time zone with custom fields, and a customer, Lee, who has bought the same product
+/// twice.
 fn company_world() -> (World, Site) {
     let mut site = site();
     site.tariff.offsets = vec![(TimeMs(0), 8 * 3_600)];

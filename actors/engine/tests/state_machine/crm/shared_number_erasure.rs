@@ -30,7 +30,8 @@ fn add_customer(world: &mut World, id: &str, client: Option<&str>) {
     put(world, customer);
 }
 
-/// An unlinked task of acme, and unlinked calls to acme, to beta and to no client.
+/// Sets up a task for client acme and three calls from the same number: to acme, to beta and to a number without a
+/// client. None is linked to a customer.
 fn world() -> (World, [CallId; 3]) {
     let mut world = tasks::world_with(|site, campaign| {
         for (name, number) in [("acme", "4101"), ("beta", "4102")] {
@@ -46,7 +47,7 @@ fn world() -> (World, [CallId; 3]) {
     (world, calls)
 }
 
-fn erased(world: &World, calls: [CallId; 3]) -> [bool; 3] {
+fn which_calls_are_erased(world: &World, calls: [CallId; 3]) -> [bool; 3] {
     calls.map(|call| world.cdr(call).from != LEE)
 }
 
@@ -73,7 +74,7 @@ fn exported_events(world: &World, customer: &str) -> String {
 }
 
 #[test]
-fn number_is_shared_only_within_the_rows_client_scope() {
+fn shared_number_blocks_erasure_only_within_the_same_client_scope() {
     for (client, other_client, expected) in [
         (Some("acme"), Some("beta"), [true, false, false]),
         (Some("beta"), Some("acme"), [false, true, false]),
@@ -85,7 +86,7 @@ fn number_is_shared_only_within_the_rows_client_scope() {
         add_customer(&mut world, "C-1", client);
         add_customer(&mut world, "C-2", other_client);
         erase_as_previewed(&mut world, "C-1");
-        assert_eq!(erased(&world, calls), expected, "{client:?} {other_client:?}");
+        assert_eq!(which_calls_are_erased(&world, calls), expected, "{client:?} {other_client:?}");
         assert_eq!(has_task(&world), !expected[0]);
     }
 }
@@ -106,7 +107,7 @@ fn erasure_deletes_tasks_first_and_finds_cross_client_calls() {
 }
 
 #[test]
-fn unlinked_erasure_leaves_customer_rows_intact() {
+fn erasing_unlinked_data_leaves_customer_rows_intact() {
     for (client, expected) in [(None, [true; 3]), (Some("beta"), [false, true, false])] {
         let (mut world, calls) = world();
         add_customer(&mut world, "C-2", Some("beta"));
@@ -122,7 +123,7 @@ fn unlinked_erasure_leaves_customer_rows_intact() {
             ..EraseRequest::default()
         };
         erase(&mut world, request);
-        assert_eq!(erased(&world, calls), expected);
+        assert_eq!(which_calls_are_erased(&world, calls), expected);
         assert_eq!(has_task(&world), !expected[0]);
         assert_eq!(stored(&world), before);
         assert!(!exported_events(&world, "C-2").contains(&calls[1].to_string()));
@@ -151,7 +152,7 @@ fn reapplied_erasure_keeps_its_original_scope() {
             ..EraseRequest::default()
         };
         erase(&mut world, request);
-        assert_eq!(erased(&world, calls), expected);
+        assert_eq!(which_calls_are_erased(&world, calls), expected);
     }
 }
 

@@ -15,7 +15,7 @@ fn amy() -> Option<AgentId> {
 }
 
 #[test]
-fn answer_redials_the_phone_after_cancelling_its_leg() {
+fn desktop_answer_cancels_ringing_leg_then_redials_with_auto_answer() {
     let mut world = World::with_agents(&["amy"]);
     let call = world.call("anonymous", "4008");
     let first = world.far_leg(call);

@@ -43,7 +43,7 @@ fn wrap_up_lasts_until_the_field_is_set() {
 }
 
 #[test]
-fn outcome_does_not_replace_the_skip_reason() {
+fn outcome_alone_does_not_end_wrap_up_while_fields_are_missing() {
     let mut world = world_requiring_city(site_with_outcomes());
     let call = completed_call(&mut world);
     let submission = |is_done| {

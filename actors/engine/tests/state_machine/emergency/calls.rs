@@ -93,15 +93,15 @@ fn local_number_takes_emergency_calls_only_if_declared() {
     let call = world.call("1001", "112");
     assert_eq!(dialled_uris(&world, call), [URI_A]);
 
-    // An industrial plant with its own fire brigade.
+    // A site that handles its own emergency calls, such as an industrial plant with a fire brigade.
     site.local_emergency.insert("112".to_string());
     let mut plant = World::with_site(site);
     plant.register("1008", "desk", 3_600);
     let call = plant.call("1001", "112");
     assert_eq!(plant.call_state(call), "ringing");
     assert!(dialled_uris(&plant, call).is_empty());
-    let external = plant.call("1001", "0112");
-    assert_eq!(dialled_uris(&plant, external), [URI_A], "the trunk prefix reaches the public service");
+    let external_call = plant.call("1001", "0112");
+    assert_eq!(dialled_uris(&plant, external_call), [URI_A], "the trunk prefix reaches the public service");
 }
 
 #[test]
@@ -141,7 +141,8 @@ fn emergency_number_accepts_a_route_prefix() {
     assert_eq!(reply, Reply::CallRefused(Cause::UNKNOWN_NUMBER));
 }
 
-/// One route to trunk `a`, then the access code 9 to the carrier `b`.
+/// A site with two routes: `prefix` and `pattern` select trunk `a`, and the access code 9 selects the carrier trunk
+/// `b`.
 fn site_with_two_routes(prefix: &str, pattern: Option<&str>) -> Site {
     let via = |trunk: &str, prefix: &str| RouteSpec {
         prefix: prefix.to_owned(),
@@ -156,7 +157,7 @@ fn site_with_two_routes(prefix: &str, pattern: Option<&str>) -> Site {
 }
 
 #[test]
-fn carrier_trunk_precedes_tie_trunks_and_other_branches() {
+fn emergency_tries_carrier_before_tie_trunks_and_other_branches_trunks() {
     let mut other_branch = site_with_two_routes("0", None);
     other_branch.routes[0].extensions.insert("1002".into());
     let mut downstream_pbx = site_with_two_routes("1", None);
@@ -184,7 +185,7 @@ fn carrier_trunk_precedes_tie_trunks_and_other_branches() {
 }
 
 #[test]
-fn full_carrier_is_preempted_despite_a_free_tie_trunk() {
+fn emergency_preempts_on_a_full_carrier_trunk_despite_a_free_tie_trunk() {
     let mut world = World::with_site(site_with_two_routes("", Some("2XXX")));
     let first = world.call("via-b", "4008");
     let call = world.call("1001", "112");
@@ -447,7 +448,7 @@ fn rejections_can_be_predicted_without_a_proposal() {
 }
 
 #[test]
-fn leg_to_unresponsive_address_stays_open_during_failover() {
+fn leg_to_unresponsive_address_stays_open_while_next_address_is_tried() {
     let mut site = site_without_routes(5);
     site.trunks.remove(&TrunkName::from("b"));
     let mut world = World::with_site(site);
@@ -479,7 +480,7 @@ fn emergency_retry_reuses_its_own_channel() {
 }
 
 #[test]
-fn leg_to_unresponsive_trunk_stays_open_during_failover() {
+fn leg_to_unresponsive_trunk_stays_open_while_next_trunk_is_tried() {
     let mut world = World::with_site(site_without_routes(5));
     world.phones.insert(URI_A.into(), Phone::Silent);
     let call = world.call("1001", "112");

@@ -1,5 +1,5 @@
-//! The encodings of all log and row types, recorded in `frozen/`. They keep mixed-version clusters compatible and older
-//! data readable.
+//! Checks the encodings of all command and row types against the listings recorded in `frozen/`. Unchanged encodings
+//! keep mixed-version clusters compatible and older data readable.
 
 use std::path::Path;
 
@@ -35,8 +35,9 @@ impl Visitor for RowType {
     }
 }
 
-/// Adds the types of a table's values, or of its keys. Only raw tables and renamed types need an arm.
-fn table(listing: Listing, table: Table) -> Listing {
+/// Adds the types stored in `table`, as values or as keys, to the listing. The row type normally comes from the table's
+/// declaration, so only raw tables and renamed types need their own match arm.
+fn add_table_types(listing: Listing, table: Table) -> Listing {
     macro_rules! rows {
         ($($row:ty),*) => {{
             listing$(.with_type::<$row>(&strowger_kit::frozen::stored_name::<$row>(), encode_row, decode_row))*
@@ -53,7 +54,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::CustomerImport => rows!(ImportRow, RejectedRow, ImportRun, JournalEntry),
         Table::Merged => rows!(MergedRow),
         Table::Segmentation => rows!(SegmentationRow, ProfileCounts),
-        // Their row type is listed under another table.
+        // These tables share their row type with another table, which already lists it.
         Table::ClosedConversation | Table::Erased => listing,
         _ => {
             let mut visitor = RowType(table, listing);
@@ -66,7 +67,7 @@ fn table(listing: Listing, table: Table) -> Listing {
 #[test]
 fn command_and_row_encodings_are_frozen() {
     let commands = Listing::default().with_type::<Command>("Command", encode_row, decode_row);
-    let listing = Table::ALL.into_iter().fold(commands, table);
+    let listing = Table::ALL.into_iter().fold(commands, add_table_types);
     let listing = listing.with_positional_type::<Register>("RegisterInOrder", 29, encode_positional, decode_row);
     let listing = listing.with_positional_type::<Binding>("BindingInOrder", 25, encode_positional, decode_row);
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state_machine/encoding/frozen");

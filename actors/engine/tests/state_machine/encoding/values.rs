@@ -135,7 +135,7 @@ fn malformed_records_are_rejected_with_a_reason() {
     for end in 0..encoded.len() {
         assert!(decode::<Record>(&encoded[..end]).is_err(), "{end}");
     }
-    let decode_result = |bytes: &[u8]| decode::<Record>(bytes).map_err(|decode_result| decode_result.to_string());
+    let decode_result = |bytes: &[u8]| decode::<Record>(bytes).map_err(|error| error.to_string());
     let longer = [&encoded[..], b"\0\0"].concat();
     assert_eq!(decode_result(&longer), Err("2 trailing bytes after the record".to_owned()));
     // A trailing array header.
@@ -165,7 +165,7 @@ fn deeply_nested_records_are_rejected() {
     };
     assert!(decode::<SkillRule>(&nested(strowger_model::limits::SKILL_RULE_DEPTH)).is_ok());
     assert!(decode::<SkillRule>(&nested(100_000)).is_err());
-    // Trailing bytes are also counted at the maximum nesting depth.
+    // The error also reports the number of trailing bytes after a deeply nested record.
     let longer = [nested(90), vec![0]].concat();
     let reason = decode::<SkillRule>(&longer).map_err(|reason| reason.to_string());
     assert_eq!(reason, Err("1 trailing bytes after the record".to_owned()));

@@ -107,7 +107,7 @@ fn direct_dial_resumes_or_restarts_after_failover() {
 }
 
 #[test]
-fn directory_keeps_its_match_across_a_failover() {
+fn dial_by_name_keeps_its_match_across_a_failover() {
     let mut world = world(attendant_site());
     let call = world.call("+4930555", "5002");
     enter_digits(&mut world, call, "999");
@@ -121,7 +121,7 @@ fn directory_keeps_its_match_across_a_failover() {
 }
 
 #[test]
-fn directory_does_not_connect_a_reassigned_extension() {
+fn dial_by_name_does_not_connect_a_reassigned_extension() {
     let mut world = world(attendant_site());
     let call = world.call("+4930555", "5002");
     enter_digits(&mut world, call, "764");

@@ -1,4 +1,4 @@
-//! The voice bot step: routing by its result, its data, failover and configuration changes.
+//! The voice bot flow step: routing on the bot's result, the data that it returns, failover and configuration changes.
 
 use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::Audio;
@@ -37,7 +37,7 @@ fn report(world: &mut World, call: CallId, prompt: u32, status: BotStatus) {
 }
 
 #[test]
-fn result_routes_the_call_with_the_declared_fields() {
+fn bot_result_routes_the_call_and_only_declared_fields_are_kept() {
     for (status, expected) in [
         (BotStatus::Completed, "extension 1001"),
         (BotStatus::Handover("queue:support".into()), "queue support"),

@@ -223,7 +223,7 @@ fn voicemail_of_a_served_caller_is_still_played_to_an_agent() {
         world.observe(offer, vec![Observation::Confirmed { leg }]);
         world.run();
         assert_eq!(new_messages(&world), 0);
-        // The caller is called back if only another queue's agent served them.
+        // The callback stays scheduled unless the caller was served in the queue that owns the mailbox.
         let has_no_callback = world.state(|state| state.callbacks.is_empty());
         assert_eq!(has_no_callback, next == "support", "{next}");
     }
@@ -267,7 +267,7 @@ fn recording_is_kept_when_the_caller_hangs_up() {
 }
 
 #[test]
-fn recording_quota_is_bounded_and_guests_get_half() {
+fn recording_quota_is_enforced_and_halved_for_unauthenticated_callers() {
     let step = RecordStep { max_duration_ms: limits::RECORDED_ANSWERS_TOTAL_MS / 2, ..record_step(None) };
     let mut world = world(recording_site(step));
     for (from, is_recorded) in [("+4930555", true), ("claims +4930556", false), ("+4930557", true), ("+4930558", false)]

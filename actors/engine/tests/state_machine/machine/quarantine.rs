@@ -31,7 +31,7 @@ fn inject_panic(replica: &mut Replica, panics: impl Fn(&Step) -> bool + Send + S
     count
 }
 
-/// Lets a step of this kind succeed, then panics in the final write of its entry.
+/// Lets a step of this kind succeed, then injects a panic into the final step of the same log entry.
 fn inject_panic_at_finish(replica: &mut Replica, kind: &'static str) {
     let has_run = AtomicBool::new(false);
     inject_panic(replica, move |step| {
@@ -95,7 +95,7 @@ fn transient_panic_leaves_no_trace() {
 }
 
 #[test]
-fn retries_back_off_until_the_alarm_is_acknowledged() {
+fn quarantined_command_backs_off_until_the_alarm_is_acknowledged() {
     let mut world = World::with_agents(&["eve"]);
     let panics = inject_panic(&mut world.replica, |step| step.kind == SIGN_OUT);
     for _ in 0..50 {
@@ -115,7 +115,7 @@ fn retries_back_off_until_the_alarm_is_acknowledged() {
 }
 
 #[test]
-fn reloads_per_entry_and_subjects_per_kind_are_bounded() {
+fn panics_per_entry_and_quarantined_subjects_per_kind_are_bounded() {
     let mut world = World::new();
     let panics = inject_panic(&mut world.replica, |step| step.kind == SIGN_OUT);
     let commands: Vec<_> = (0..250).map(|n| sign_out(&format!("a{n}"))).collect();
@@ -230,7 +230,7 @@ impl Observer for PanickingObserver {
 }
 
 #[test]
-fn observer_sees_no_failed_attempt_and_cannot_fail_an_entry() {
+fn observer_does_not_see_rolled_back_steps_and_its_panic_is_contained() {
     let (mut world, observer) = (World::with_agents(&["eve"]), Arc::new(PanickingObserver::default()));
     world.replica.machine = world.replica.machine.with_observer(observer.clone());
     inject_panic_at_finish(&mut world.replica, SIGN_OUT);

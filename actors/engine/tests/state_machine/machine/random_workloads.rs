@@ -30,7 +30,7 @@ use strowger_model::time::TimeMs;
 use crate::harness::{Phone, START_MS, World, address, answered, ended, held, site};
 use crate::proptest_config::cases;
 use crate::rows::Replica;
-use crate::statistics::consistency::check;
+use crate::statistics::consistency::check_invariants;
 
 /// A random event. Its numeric fields index into the existing calls, legs and agents.
 #[derive(Clone, Debug)]
@@ -138,7 +138,7 @@ enum Step {
         call: u8,
         to: u8,
     },
-    /// Conferences in the consulted party or a newly dialled one.
+    /// Adds the consulted party, or a newly dialled one, to the call as a conference.
     Conference {
         call: u8,
         to: u8,
@@ -159,7 +159,7 @@ enum Step {
     LateTick {
         ms: u64,
     },
-    /// The owners reconcile the woken calls.
+    /// The owner nodes reconcile the calls that have pending wake-ups.
     RunOwners,
 }
 
@@ -627,7 +627,8 @@ fn agent_action(name: &str, action: u8) -> Action {
     }
 }
 
-/// Brings a node up or down. The last one stays up, since no node would be left to report anything.
+/// Brings a node up or down. The last running node is never taken down, because no other node would be left to report
+/// its failure.
 fn set_node_up(world: &mut World, node: u8, up: bool) {
     let others = (1..=3).filter(|other| *other != node);
     let others_up = others.filter_map(|other| incarnation(world, other)).any(|(_, up)| up);
@@ -686,10 +687,10 @@ fn queue_pickup_by_a_non_agent_preserves_invariants() {
     ] {
         world.now += 1;
         apply_step(&mut world, &step);
-        check(&world);
+        check_invariants(&world);
     }
     hang_up_all(&mut world);
-    check(&world);
+    check_invariants(&world);
     let mut cdrs = world.cdrs();
     cdrs.retain(|cdr| cdr.queue.is_some() && cdr.answered_at.is_some());
     assert!(matches!(&cdrs[..], [cdr] if cdr.agent.is_none()), "{cdrs:#?}");
@@ -702,13 +703,13 @@ proptest! {
     fn random_workload_preserves_invariants(steps in prop::collection::vec(step(), 1..80)) {
         let mut world = contact_centre();
         for step in &steps {
-            // The check distinguishes a call's queue entries by their start time.
+            // Advance the clock, because the invariant check tells a call's queue entries apart by their start time.
             world.now += 1;
             apply_step(&mut world, step);
-            check(&world);
+            check_invariants(&world);
         }
         hang_up_all(&mut world);
-        check(&world);
+        check_invariants(&world);
         prop_assert!(world.state(|state| state.calls.is_empty()));
         let busy = world.state(|state| {
             let agents = state.agents.values();

@@ -1,4 +1,5 @@
-//! Idempotency keys: the journal of steps, its limits and its erasure.
+//! Idempotency keys: the journal of commands (steps) executed for a request, its limits, and erasure of personal data
+//! from stored responses.
 
 use strowger_model::command::{AuthoredCommand, Command, CrmChange, Dial, Reply};
 use strowger_model::limits::{EVENTS_PRUNE_INTERVAL_MS, IDEMPOTENCY_KEYS, IDEMPOTENCY_MS};
@@ -45,7 +46,7 @@ fn is_key_taken(world: &mut World, command: Command) -> bool {
 }
 
 #[test]
-fn step_runs_once_and_other_executions_are_fenced() {
+fn keyed_step_runs_once_and_concurrent_executions_are_refused() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
     let first = step(request(1), 0, dial());
@@ -64,7 +65,7 @@ fn step_runs_once_and_other_executions_are_fenced() {
 }
 
 #[test]
-fn keys_expire_with_their_index() {
+fn expired_keys_are_deleted_with_their_index_rows() {
     let mut world = World::new();
     world.propose_all(&[complete(ADMIN, 1, 0, false), complete(ADMIN, 2, 0, false)]);
     world.advance(IDEMPOTENCY_MS - 1);

@@ -1,4 +1,5 @@
-//! Job rows: no undelivered work disappears without one.
+//! Delivery jobs: undelivered webhook events, CRM write-backs and uploads are tracked in job rows, so that none is
+//! dropped silently.
 
 use strowger_model::command::{Action, Command, Reply};
 use strowger_model::ids::NodeId;
@@ -21,7 +22,7 @@ fn integrated_site() -> Site {
     site
 }
 
-/// One ended call, not yet delivered to the webhook or the CRM.
+/// Sets up one ended call that has not yet been delivered to the webhook or the CRM.
 fn world_with_backlog() -> World {
     let mut world = World::with_site_unchecked(integrated_site());
     let call = world.call("+861062345678", "4008");
@@ -49,7 +50,7 @@ fn dead_letters(world: &World) -> u64 {
 }
 
 #[test]
-fn event_stays_queued_beyond_the_log_and_then_fails() {
+fn undelivered_event_outlives_the_event_log_and_later_expires() {
     let mut world = world_with_backlog();
     sweep_after(&mut world, DAY_MS * 11 / 10);
     assert!(world.events().iter().all(|event| event.kind != "call.ended"));

@@ -1,4 +1,5 @@
-//! A restore holds outbound work until it is resumed. Accounts and faxes are tested with conversations.
+//! After a restore from backup, outbound work stays on hold until it is explicitly resumed. The conversation tests
+//! cover this for messaging accounts and faxes.
 
 use strowger_model::command::{Command, Reply, TaskChange};
 use strowger_model::ids::MailboxName;
@@ -8,13 +9,13 @@ use strowger_model::time::TimeMs;
 use strowger_state::operations::restore_commands;
 
 use crate::acd::callback;
-use crate::acd::callback::{attempt, request_callback, sign_in_bob};
+use crate::acd::callback::{current_attempt, request_callback, sign_in_bob};
 use crate::crm::customers::LEE;
 use crate::harness::{World, tenant};
 use crate::outbound::{agentless, tasks};
 use crate::voicemail::mailbox::{leave_message, voicemail_site};
 
-/// Continues as a restored cluster of one node.
+/// Simulates a restore from backup into a single-node cluster.
 pub fn restore(world: &mut World) {
     for command in restore_commands(TimeMs(world.now)) {
         assert_eq!(world.propose(command), Reply::Done);
@@ -37,7 +38,7 @@ pub fn resume_all(world: &mut World) {
 fn campaign_dials_only_after_resuming() {
     let mut world = agentless::ivr_campaign(|_| {});
     tasks::add(&mut world, LEE);
-    // The second backup was taken during the hold.
+    // The second restore simulates a backup that was taken while the first restore's hold was still active.
     for _ in 0..2 {
         restore(&mut world);
         assert_eq!(agentless::dial_round(&mut world), []);
@@ -60,7 +61,7 @@ fn campaign_paused_by_a_user_stays_paused() {
 }
 
 #[test]
-fn callbacks_of_every_level_are_held_from_the_start() {
+fn restore_holds_callbacks_at_every_feature_level() {
     let site = callback::world().state(|state| (*state.sites[&tenant()].site).clone());
     for (level, is_dialling) in (1..=FEATURE_LEVEL).flat_map(|level| [(level, false), (level, true)]) {
         let mut world = World::empty();
@@ -78,7 +79,7 @@ fn callbacks_of_every_level_are_held_from_the_start() {
         let attempts = world.state(|state| state.callbacks[&origin].attempts);
         assert_eq!(attempts, u32::from(is_dialling), "level {level}");
         resume_all(&mut world);
-        assert!(attempt(&world, origin).is_some(), "level {level}");
+        assert!(current_attempt(&world, origin).is_some(), "level {level}");
     }
 }
 
@@ -91,7 +92,7 @@ fn new_callbacks_are_neither_held_nor_discarded() {
     restore(&mut world);
     let new = request_callback(&mut world, "1006");
     sign_in_bob(&mut world);
-    assert!(attempt(&world, new).is_some());
+    assert!(current_attempt(&world, new).is_some());
     world.propose(Command::RestoreHold(RestoreHoldChange::DiscardCallbacks));
     let remaining: Vec<_> = world.state(|state| state.callbacks.keys().copied().collect());
     assert_eq!((remaining, held_work(&world)), (vec![new], vec![]));

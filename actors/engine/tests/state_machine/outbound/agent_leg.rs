@@ -95,7 +95,7 @@ fn campaign_call_can_be_answered_by_command() {
 }
 
 #[test]
-fn undialled_customer_gets_no_interaction() {
+fn no_interaction_is_recorded_if_the_customer_was_never_dialled() {
     let mut world = world_with(|_, _| {});
     put(&mut world, profile("lee", &[LEE]));
     add(&mut world, LEE);

@@ -1,4 +1,5 @@
-//! Agentless campaigns, AMD, survey quotas, A/B variants and media admission.
+//! Agentless campaigns: answering machine detection (AMD), survey quotas, A/B variants, and admission control when
+//! nodes are short of media CPU.
 
 mod outage;
 
@@ -70,7 +71,7 @@ fn subscriber(n: u32) -> NewTask {
     NewTask { number: None, data: TaskData { appointment: None, values: values.into() }, ..new_task(&number(n)) }
 }
 
-/// Runs a round, and returns all live calls.
+/// Advances one second and runs a dialling round. Returns all live calls.
 pub fn dial_round(world: &mut World) -> Vec<CallId> {
     world.advance(1_000);
     change(world, TaskChange::Agentless("check".into()));
@@ -294,7 +295,7 @@ fn variants_follow_their_weights_and_a_corrected_outcome_counts_once() {
     }
 }
 
-/// Raises the media CPU alarm on every node but one.
+/// Raises the media CPU alarm on every node except `spared`, and clears it on that node.
 fn overload_all_but(world: &mut World, spared: Option<NodeId>) {
     let nodes: Vec<_> = world.state(|state| state.nodes.iter().map(|(id, row)| (*id, row.incarnation)).collect());
     for (node, incarnation) in nodes {
@@ -315,7 +316,7 @@ fn overload_all_but(world: &mut World, spared: Option<NodeId>) {
 }
 
 #[test]
-fn campaign_calls_avoid_nodes_without_media_cpu() {
+fn campaign_calls_avoid_nodes_with_a_media_cpu_alarm() {
     let (mut agentless, mut staffed) = (ivr_campaign(|_| {}), world_with(|_, _| {}));
     for world in [&mut agentless, &mut staffed] {
         let id = add(world, &number(0));
@@ -330,7 +331,7 @@ fn campaign_calls_avoid_nodes_without_media_cpu() {
 }
 
 #[test]
-fn busy_dialer_yields_to_a_failback() {
+fn continuous_dialling_does_not_block_failback() {
     use crate::harness::address;
 
     for addresses in [1, 2] {

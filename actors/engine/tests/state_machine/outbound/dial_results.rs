@@ -86,7 +86,7 @@ fn each_result_has_its_retry_rule() {
 }
 
 #[test]
-fn reserved_call_rings_out_or_is_cancelled() {
+fn agent_first_call_records_no_answer_or_cancelled() {
     let mut world = world_with(|_, spec| spec.dialer.ring_ms = 15_000);
     let ids = NUMBERS.map(|number| add(&mut world, number));
     let call = ring_next_call(&mut world);
@@ -269,7 +269,7 @@ fn dnc_outcome_needs_no_retry_rule() {
 }
 
 #[test]
-fn reserved_call_presents_the_queue_number_as_caller_id() {
+fn agent_first_call_presents_the_queue_number_as_caller_id() {
     for (caller_id, expected) in [(None, "4008"), (Some("4009"), "4009")] {
         let mut world = world_with(|site, spec| {
             site.numbers.retain(|number, _| number == "4008");
@@ -284,8 +284,8 @@ fn reserved_call_presents_the_queue_number_as_caller_id() {
 }
 
 #[test]
-fn relaxing_a_cap_releases_only_its_leads() {
-    // The tenant's weekly cap, the campaign's, and the daily one.
+fn raising_a_cap_releases_only_the_leads_that_it_delayed() {
+    // Each case sets one cap: the tenant's weekly cap, the campaign's weekly cap or the daily cap.
     for caps in [(Some(1), None, 9), (None, Some(1), 9), (None, None, 1)] {
         let mut world = world_with(|site, spec| {
             (site.records.attempts_per_week, spec.attempts_per_week, spec.calls_per_customer) = caps;
@@ -293,7 +293,7 @@ fn relaxing_a_cap_releases_only_its_leads() {
         });
         add_lead(&mut world, "check", &NUMBERS[..1]);
         fail_next_call(&mut world, Cause::BUSY);
-        // These fill the first batch of the scan.
+        // These leads fill the first batch of the scan, so that it takes more than one step.
         for n in 0..LEADS_PER_STEP {
             let scheduled = NewTask { due: Some(TimeMs(world.now + DAY_MS)), ..new_task(&format!("+86106235{n:04}")) };
             change(&mut world, TaskChange::Add(scheduled));

@@ -1,4 +1,5 @@
-//! The dialer: preview, the abandon limit, abandoned calls, blending and local calling hours.
+//! The dialer: preview dialling, the abandon rate limit, abandoned calls, blending with inbound calls, and calling
+//! hours in the callee's time zone.
 
 use strowger_kit::dialer::Simulation;
 use strowger_model::acd::agent::AgentState;
@@ -24,7 +25,8 @@ fn key() -> TenantKey<CampaignName> {
     (tenant(), "check".into())
 }
 
-/// Proposes a plan, and returns the calls that it started.
+/// Proposes a pacing plan with one call for each `reserved` agent, plus `surplus` calls that have no agent reserved.
+/// Returns the calls that it started.
 fn run_pacing(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
     let after = world.state(|state| state.campaigns[&key()].dialer.last_call);
     let reserved = reserved.iter().map(|agent| (*agent).into()).collect();
@@ -35,7 +37,8 @@ fn run_pacing(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallI
     })
 }
 
-/// A predictive campaign with a 50 % abandon limit and a budget of two surplus calls.
+/// A predictive campaign with a 50 % abandon limit. Two calls have already been answered, which allows two surplus
+/// calls (calls dialled without a reserved agent).
 fn predictive_world() -> World {
     predictive_with_amd(false)
 }
@@ -74,7 +77,7 @@ fn press(world: &mut World, call: CallId, digit: char) {
     world.run();
 }
 
-/// Times out the wait for an agent, leaving the abandon message playing.
+/// The callee answers and the wait for an agent times out, so the abandoned-call message starts playing.
 fn abandon(world: &mut World, call: CallId) {
     callee_answers(world, call);
     world.now += 1_800;
@@ -235,7 +238,7 @@ fn node_failure_abandons_a_ringing_call_and_connects_an_answered_one() {
 }
 
 #[test]
-fn abandon_limit_holds_under_disturbances() {
+fn abandon_limit_holds_under_injected_faults() {
     for (seed, is_greedy) in [(1, false), (2, true)] {
         let mut simulation = Simulation::new(8, 20, seed);
         simulation.run_with_faults(32, is_greedy);

@@ -107,7 +107,7 @@ fn priority_leads_come_first_and_paused_lists_wait() {
 }
 
 #[test]
-fn finished_lead_outlives_its_list() {
+fn finished_lead_is_not_redialled_after_its_list_expires_or_is_deleted() {
     for end in [settings_change(|list| list.expiry = Some(ListExpiry::Now)), ListChange::Delete] {
         let mut world = world();
         import(&mut world, "monday", [lead("A", &[1]), lead_with_action(LeadAction::Finish, "", &[2, 3])]);
@@ -162,7 +162,7 @@ fn recycle_skips_blocked_and_finished_leads() {
 }
 
 #[test]
-fn closed_zone_is_skipped_and_deletion_is_batched() {
+fn leads_outside_calling_hours_are_skipped_and_list_deletion_is_batched() {
     let mut world = world_with(|site, spec| {
         site.hours.insert("closed".into(), HoursSpec::default());
         spec.abroad.insert("+861062341".to_owned(), "closed".into());
@@ -298,7 +298,7 @@ fn converted_lead_is_recycled_only_by_its_outcome() {
 }
 
 #[test]
-fn cumulative_import_renews_suppression_but_not_call_history() {
+fn repeated_import_renews_suppression_but_call_history_still_expires() {
     let mut world = world();
     let id = import(&mut world, "daily", [lead("A", &[1])]).task.expect("a lead");
     assert_dials(&mut world, &[1]);

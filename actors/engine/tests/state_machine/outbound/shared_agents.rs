@@ -1,4 +1,4 @@
-//! Campaigns share their agents by weight.
+//! Campaigns that share agents divide the calls between them according to their weights.
 
 use strowger_kit::dialer::Simulation;
 use strowger_model::call::Cause;
@@ -21,7 +21,7 @@ fn two_campaigns(mode: DiallingMode) -> World {
     world
 }
 
-/// The initials of the campaigns of the next calls.
+/// Dials `calls` tasks, and returns the first letter of each call's campaign name, in order.
 fn dial(world: &mut World, calls: usize, is_auto_dialled: bool) -> String {
     let initial = |_| {
         let reply = change(world, TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled });
@@ -46,7 +46,7 @@ fn paused_campaign_does_not_catch_up() {
 }
 
 #[test]
-fn priority_leads_go_first_without_using_a_share() {
+fn priority_leads_go_first_without_counting_against_campaign_weight() {
     let mut world = two_campaigns(DiallingMode::Progressive);
     let leads = (0..3).map(|n| {
         let mut new = NewLead::from(new_task(&format!("+86106234900{n}")));

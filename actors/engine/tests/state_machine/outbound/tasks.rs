@@ -1,4 +1,5 @@
-//! Campaign tasks: agents take the next task, the customer is dialled once, and the outcome decides on a retry.
+//! Campaign tasks: an agent takes the next task, the customer is dialled once, and the call's outcome determines
+//! whether the task is retried.
 //!
 //! Invariant: no customer is dialled outside calling hours, too often, twice concurrently, or after opting out.
 
@@ -31,7 +32,7 @@ const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// The first ten hours of each day from `START_MS`.
+/// Calling hours that cover the first ten hours of each day, counted from `START_MS`.
 pub fn office_hours() -> OpenTimes {
     let days = (0..60).map(|day| TimeMs(START_MS + day * DAY));
     OpenTimes {
@@ -110,7 +111,7 @@ fn add_task(world: &mut World, request: NewTask) -> TaskId {
     }
 }
 
-/// The change by which the dialer assigns a task to an idle agent.
+/// The request that the dialer sends to assign the next task to an idle agent.
 fn auto_dial_next(agent: &str) -> TaskChange {
     TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_auto_dialled: true }
 }
@@ -249,7 +250,7 @@ fn unanswered_task_stops_at_the_attempt_limit() {
 
 #[test]
 fn failover_neither_loses_a_task_nor_dials_twice() {
-    // Before the agent answers, while the customer's phone rings, and while bridged.
+    // The node fails before the agent answers, while the customer's phone rings, or while the call is bridged.
     for phase in 0..3 {
         let mut world = world();
         let id = add(&mut world, LEE);
@@ -349,7 +350,7 @@ fn feature_code_dials_the_next_task() {
 }
 
 #[test]
-fn personal_callback_is_reserved_for_its_agent_at_first() {
+fn personal_callback_is_initially_reserved_for_its_agent() {
     let mut world = world();
     let callback = NewTask { agent: Some(AgentId::from("amy")), case: Some(CaseId(1)), ..new_task(LEE) };
     change(&mut world, TaskChange::Add(callback));

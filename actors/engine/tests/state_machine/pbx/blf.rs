@@ -143,7 +143,7 @@ fn subscription_is_refreshed_and_expires() {
 }
 
 #[test]
-fn stale_loss_report_spares_a_refreshed_subscription() {
+fn stale_loss_report_does_not_remove_a_refreshed_subscription() {
     let mut world = World::new();
     subscribe(&mut world, "a", "1002");
     let lost = |world: &World| Command::SubscriptionLost {
@@ -168,7 +168,7 @@ fn subscriptions_per_extension_are_bounded() {
     let max = limits::SUBSCRIPTIONS_PER_EXTENSION;
     let all = (0..max).map(|n| Command::Subscribe(subscribe_request(&format!("{n:03}"), "1002")));
     let all: Vec<Command> = all.collect();
-    // In two entries, so that one half is older.
+    // Subscribe in two log entries, so that the first half of the subscriptions is older than the second.
     for half in all.chunks(max / 2) {
         assert!(world.propose_all(half).iter().all(|reply| *reply == Reply::Done));
     }
@@ -246,7 +246,7 @@ fn unwatched_extensions_cause_no_wakeups() {
     let watched = wakes.iter().filter(|wake| matches!(wake, Wake::Presence(..)));
     assert_eq!(watched.count(), 0);
     world.run();
-    // A single-leg call starts in one entry and ends in one entry.
+    // A call with a single leg is created by one log entry and ended by another, and each must wake the notifier.
     world.invite_at(1, "1002", "4008");
     assert!(was_woken(&world, "1002"));
     let call = *world.arrived.last().expect("the call was admitted");
@@ -256,7 +256,7 @@ fn unwatched_extensions_cause_no_wakeups() {
     assert!(was_woken(&world, "1002"));
 }
 
-/// Covers calls, queues, agents and node failure.
+/// The replayed workload covers calls, queues, agents and a node failure.
 #[test]
 fn every_activity_change_wakes_the_notifier() {
     let world = crate::machine::log::short_workload();

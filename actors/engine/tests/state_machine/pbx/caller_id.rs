@@ -105,7 +105,7 @@ fn customer_identity_is_shown_to_phones_but_not_trunks() {
 }
 
 #[test]
-fn connected_id_is_assumed_delivered_only_once_settled() {
+fn connected_id_is_assumed_delivered_only_after_the_settle_time() {
     let mut world = world_with_names();
     let call = world.call("1001", "1002");
     let (caller, callee) = (world.caller_leg(call), world.far_leg(call));

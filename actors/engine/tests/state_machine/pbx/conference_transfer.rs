@@ -43,7 +43,7 @@ fn participants(world: &World, room: CallId) -> Vec<LegId> {
 }
 
 #[test]
-fn transferee_replaces_transferor_via_refer_or_api_in_either_order() {
+fn transferee_replaces_transferor_in_room_via_refer_or_api_in_either_order() {
     for (at, waiting) in [(1, 0), (1, 1), (1, 2), (2, 0), (2, 1), (2, 2)] {
         for (is_reversed, by_api) in [(false, false), (true, false), (false, true), (true, true)] {
             let mut world = world_with_room(false);
@@ -84,7 +84,7 @@ fn transferee_replaces_transferor_via_refer_or_api_in_either_order() {
 }
 
 #[test]
-fn moderators_transferee_waits_as_a_participant() {
+fn party_transferred_by_moderator_waits_as_ordinary_participant() {
     let mut world = world_with_room(true);
     let (call, guest, transferor) = establish_call(&mut world, "1001", "1002");
     let (room, room_leg) = join_room(&mut world, "1002", true);

@@ -20,7 +20,8 @@ use crate::trunk::channels::{A1, A2, B1, assert_restart_preserves_state, two_tru
 const MOBILE: &str = "95550";
 const DESK: &str = "sip:1008@desk";
 
-/// 600 rings the mobile and 1008; `eve` has only the mobile.
+/// The ring group at 600 rings the mobile number and extension 1008. The agent `eve` is reachable only on the mobile
+/// number.
 fn world_with_mobile(change: impl FnOnce(&mut Site)) -> World {
     let mut site = two_trunks(5);
     let group = RingGroupSpec {
@@ -132,7 +133,7 @@ fn desk_rejection_skips_the_delay_and_mobile_decline_is_busy() {
 }
 
 #[test]
-fn dnd_and_unconditional_forwarding_come_first() {
+fn dnd_and_unconditional_forwarding_override_follow_me() {
     let mut world = world_with_follow_me(0);
     dial_code(&mut world, "*78");
     assert_eq!(world.invite_at(1, "1005", "1008"), Reply::CallRefused(Cause::BUSY));
@@ -153,7 +154,7 @@ fn transfer_to_an_unregistered_extension_skips_the_delay() {
 }
 
 #[test]
-fn feature_code_toggles_and_yields_to_configured_numbers() {
+fn feature_code_toggles_follow_me_unless_a_configured_number_matches() {
     let mut world = world_with_mobile(|site| {
         site.numbers.insert("*211".to_owned(), NumberSpec::new(Target::Extension("1006".into())));
     });
@@ -168,7 +169,7 @@ fn feature_code_toggles_and_yields_to_configured_numbers() {
 }
 
 #[test]
-fn invalid_lists_are_rejected() {
+fn invalid_follow_me_lists_are_rejected() {
     let mut world = world_with_mobile(|_| {});
     let refused = |reason| Reply::Refused(Rejection::FollowMe(reason));
     for number in ["1008", "112", "9112", "*78", "4008", "600", "777", ""] {
@@ -191,7 +192,7 @@ fn extension_call_limits_apply() {
 }
 
 #[test]
-fn lists_and_diverted_mobiles_do_not_loop() {
+fn mutual_follow_me_lists_and_mobiles_forwarded_back_do_not_loop() {
     let mut world = world_with_follow_me(0);
     world.call("via-a", "1008");
     let returned = world.call("via-a", "1008");

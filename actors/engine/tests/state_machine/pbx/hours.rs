@@ -93,7 +93,7 @@ fn calls_are_routed_by_business_hours() {
         (DAY + HOUR, "support"),
         (14 * DAY + 9 * HOUR, "support"),
         (14 * DAY + 10 * HOUR, "sales"),
-        // Past the precomputed times, the last week repeats.
+        // Beyond the precomputed opening times, the last week's schedule repeats.
         (15 * DAY, "sales"),
         (15 * DAY + HOUR, "support"),
         (100 * DAY + 11 * HOUR, "sales"),
@@ -208,7 +208,7 @@ fn hours_override_applies_until_it_expires() {
 }
 
 #[test]
-fn open_times_need_the_current_site_version_and_never_shrink() {
+fn opening_times_update_needs_current_site_version_and_only_extends_them() {
     let mut world = world_with_after_hours_queue();
     let set = |days, site_version| Command::HoursSet { tenant: tenant(), site_version, times: vec![open_times(days)] };
     let until = |world: &World| world.state(|state| state.hours.values().next().map(|row| row.times.until));
@@ -219,7 +219,8 @@ fn open_times_need_the_current_site_version_and_never_shrink() {
     assert_eq!(until(&world), Some(TimeMs(START_MS + 22 * DAY)));
     assert_eq!(world.propose(set(20, 2)), Reply::Done);
     assert_eq!(until(&world), Some(TimeMs(START_MS + 22 * DAY)));
-    // After a clock correction they are replaced once.
+    // After the clock steps back, the first update replaces the opening times even though it ends earlier. Later
+    // updates can again only extend them.
     crate::cluster::clock::step_back_a_year(&mut world);
     world.propose_all(&[set(20, 2), set(18, 2)]);
     assert_eq!(until(&world), Some(TimeMs(START_MS + 20 * DAY)));

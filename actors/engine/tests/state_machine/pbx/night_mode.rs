@@ -13,7 +13,7 @@ use crate::pbx::hours::{apply, open_times, override_hours, routed_queue, site_wi
 
 const HOUR: u64 = 3_600_000;
 
-/// Open in hours 1 to 4 and 5 to 10; it is hour 2.
+/// The site is open from hour 1 to 4 and from hour 5 to 10 of each day. The clock starts at hour 2.
 fn world_with_night_mode(is_sticky: bool) -> World {
     let mut site = site_with(AfterHoursAction::To(Target::Queue("sales".into())));
     site.hours.values_mut().next().expect("hours").night =
@@ -62,7 +62,7 @@ fn blf_follows_feature_code_api_and_expiry() {
 }
 
 #[test]
-fn only_a_sticky_closure_outlasts_the_schedule() {
+fn night_mode_outlasts_the_next_scheduled_opening_only_if_sticky() {
     for is_sticky in [false, true] {
         let mut world = world_with_night_mode(is_sticky);
         world.call("1001", "*280");

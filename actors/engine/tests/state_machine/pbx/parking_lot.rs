@@ -1,4 +1,5 @@
-//! Parking in the first free slot of a lot, announced to the parker.
+//! Parking lots: a call is parked in the lot's first free slot, and the slot number is announced to the party that
+//! parked it.
 
 use strowger_model::call::Cause;
 use strowger_model::call::reconcile::Audio;
@@ -81,7 +82,7 @@ fn attended_transfer_keeps_its_slot_and_full_lot_refuses_parking() {
 }
 
 #[test]
-fn holding_parker_is_released_and_called_back_with_the_slot() {
+fn parker_with_call_on_hold_is_released_and_called_back_with_slot_number() {
     for announce_call in [false, true] {
         let mut world = world_with_parking_lot(announce_call);
         let (call, _, leg) = establish_call(&mut world, "1004", "1001");

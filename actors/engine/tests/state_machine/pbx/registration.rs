@@ -210,7 +210,7 @@ fn refreshes_do_not_accumulate_deadlines() {
         world.advance(30_000);
         assert!(deadlines(&world) <= before + 1);
     }
-    // The single deadline was armed for an earlier expiry.
+    // The only deadline was set for an earlier expiry time, so it fires without removing the refreshed binding.
     world.advance(3_560_000);
     assert!(world.state(|state| !state.registrations.is_empty()));
     world.advance(20_000);
@@ -224,7 +224,7 @@ fn refreshes_do_not_accumulate_deadlines() {
 }
 
 #[test]
-fn full_extension_evicts_an_unresponsive_contact_first() {
+fn extension_at_contact_limit_evicts_an_unresponsive_contact_first() {
     let mut world = World::new();
     for phone in 1..=limits::BINDINGS_PER_EXTENSION {
         world.register("1001", &format!("phone{phone}"), 3_600);

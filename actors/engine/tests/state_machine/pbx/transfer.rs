@@ -38,7 +38,7 @@ pub fn refer(world: &mut World, call: CallId, leg: LegId, to: &str) {
     let replaces = None;
     let referred = Observation::Referred { leg, request, to, replaces };
     world.observe(call, vec![referred.clone()]);
-    // Simulates a retransmission to the call's next owner.
+    // Report the REFER twice, as happens when it is retransmitted to the call's new owner after a failover.
     world.observe(call, vec![referred]);
     world.run();
 }
@@ -176,7 +176,7 @@ fn failed_transfer_returns_the_call_to_the_transferor() {
     for refusal in [Some(486), Some(603), None] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
-        // Most phones hold first.
+        // Most phones put the call on hold before sending the REFER.
         world.observe(call, vec![held(callee, true)]);
         refer(&mut world, call, callee, "1003");
         let third = world.leg_at(call, "sip:1003@desk");
@@ -222,7 +222,8 @@ fn each_transfer_emits_its_result() {
 
 #[test]
 fn failed_transfer_recalls_a_transferor_who_hung_up() {
-    // The phone hangs up on the REFER response, while the target rings, or right after the rejection.
+    // The transferor hangs up as soon as the REFER is answered, while the target rings, or right after the transfer is
+    // rejected.
     for (to, target_rings) in [("1999", false), ("1003", true), ("1008", false)] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");
@@ -438,7 +439,7 @@ fn transfer_to_a_queue_splits_the_talk_time() {
 }
 
 #[test]
-fn transfer_to_own_queue_skips_the_agent_at_first() {
+fn transfer_to_own_queue_initially_skips_the_transferring_agent() {
     let mut site = site();
     for queue in site.queues.values_mut() {
         queue.wrap_ms = 0;
@@ -525,7 +526,7 @@ fn call_can_be_transferred_repeatedly() {
 
 #[test]
 fn transfer_survives_failover_in_every_phase() {
-    // While the target rings, with and without the transferor, and during the recall.
+    // The node fails while the target rings (before or after the transferor hangs up), or during the recall.
     for (hung_up, refused) in [(false, false), (true, false), (true, true)] {
         let mut world = phones();
         let (call, caller, callee) = establish_call(&mut world, "1001", "1002");

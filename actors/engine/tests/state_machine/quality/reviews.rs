@@ -143,7 +143,7 @@ fn score_is_weighted_mean_unless_a_critical_criterion_fails() {
 }
 
 #[test]
-fn sampling_rules_are_independent_and_hit_their_rate() {
+fn sampling_rules_are_independent_and_match_their_percentage() {
     let rule = SamplingRule { percent: 20, ..SamplingRule::default() };
     let sampled = (0..10_000_u64).map(|index| index << 16).filter(|id| rule.is_sampled("a", *id));
     assert!((1_880..2_120).contains(&sampled.clone().count()));

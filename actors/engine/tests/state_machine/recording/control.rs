@@ -116,7 +116,7 @@ fn queue_call_is_recorded_and_linked_from_the_cdr() {
 }
 
 #[test]
-fn strictest_rule_wins() {
+fn strictest_recording_rule_wins() {
     let mut site = site_with(RecordRule::Always);
     let amy = site.agents.get_mut(&AgentId::from("amy"));
     amy.expect("configured agent").record = Some(RecordRule::Never);
@@ -393,7 +393,7 @@ fn agent_desktop_lists_the_latest_reviews() {
     }
     let reviewed =
         |world: &World, agent: &str| world.state(|state| state.agents[&agent_key(agent)].desktop.reviewed.clone());
-    // The first is reviewed twice, and is listed once, at the end.
+    // The first recording is reviewed again at the end, and must be listed only once, in last place.
     for id in ids.iter().chain(&ids[..1]) {
         let review = RecordingChange::Review { rating: 5, text: String::new() };
         assert_eq!(change(&mut world, *id, review), Reply::Done);
@@ -489,12 +489,12 @@ fn propose_key(world: &mut World, recording: RecordingId, key: u8) {
     assert_eq!(reply, Reply::Done);
 }
 
-/// Reports how many samples a node has; `None` if its replica is corrupt.
+/// Reports how many audio samples of the recording `node` has stored, or `None` if its copy is corrupt.
 fn report_replica(world: &mut World, node: u64, recording: RecordingId, samples: Option<u64>) -> Reply {
     world.propose(Command::RecordingCopies { node: NodeId(node), copies: vec![AudioReplica { recording, samples }] })
 }
 
-/// Records a call to its end.
+/// Runs a recorded call until the caller hangs up. Returns the recording's ID.
 fn finished_recording(world: &mut World) -> RecordingId {
     let call = answered_call(world);
     let id = world.row(call).recording.id.expect("the call is recorded");
@@ -519,7 +519,7 @@ fn recording_keeps_its_first_key_until_deleted() {
 fn only_complete_replicas_are_listed() {
     let mut world = staffed_world(site_with(RecordRule::Always));
     let id = finished_recording(&mut world);
-    // Reporting node, its sample count, expected replicas.
+    // Each case holds the reporting node, its sample count, and the nodes then expected to be listed as replicas.
     for (node, samples, expected) in [
         (1, Some(90), &[1][..]),
         (2, Some(100), &[2]),
@@ -542,7 +542,7 @@ fn recording_row_change_wakes_nodes() {
     let id = finished_recording(&mut world);
     let was_woken = |world: &World| world.replica.wakes.take().contains(&Wake::Recording(id));
     was_woken(&world);
-    // Reported sample count, and whether it changes the row.
+    // Each case holds the reported sample count, and whether the report changes the row.
     for (samples, is_new) in [(Some(100), true), (Some(100), false), (None, true)] {
         report_replica(&mut world, 1, id, samples);
         assert_eq!(was_woken(&world), is_new, "{samples:?}");

@@ -17,7 +17,8 @@ use crate::pbx::consult::dial_in_call;
 use crate::pbx::moderator::join_room;
 use crate::pbx::transfer::{establish_call, hang_up, refer};
 
-/// Extension 1001 has `caller_rule`; 1002, the group at 600, the route and the room at 7000 have `record`.
+/// Extension 1001 gets the recording rule `caller_rule`. Extension 1002, the ring group at 600, the outbound route and
+/// the conference room at 7000 get the rule `record`.
 fn world_with_rules(caller_rule: Option<RecordRule>, record: Option<RecordRule>) -> World {
     let mut site = site();
     for (extension, rule) in [("1001", caller_rule), ("1002", record)] {
@@ -99,7 +100,7 @@ fn room_records_only_audible_consenting_participants() {
 }
 
 #[test]
-fn room_recording_is_separate_from_its_first_callers() {
+fn room_recording_is_separate_from_the_first_callers_recording() {
     for rule in [None, Some(Always)] {
         let mut world = world_with_rules(Some(Always), rule);
         world.sign_in("amy");

@@ -61,7 +61,7 @@ fn receive_media(world: &mut World, call: CallId) {
 }
 
 #[test]
-fn only_one_silent_guest_is_offered_at_a_time() {
+fn only_one_guest_without_media_is_offered_at_a_time() {
     let mut world = World::with_agents(&["bob", "cat"]);
     let [first, next, third] = [(); 3].map(|()| guest_call(&mut world, "4008"));
     let offered = |world: &World| [first, next].map(|call| world.offered_to(call));
@@ -86,7 +86,7 @@ fn only_one_silent_guest_is_offered_at_a_time() {
 }
 
 #[test]
-fn silent_guest_gets_only_a_spare_agent() {
+fn guest_without_media_is_offered_only_to_an_otherwise_idle_agent() {
     let mut world = World::with_agents(&["bob"]);
     let active = world.call("1005", "4008");
     world.agent_answers(active);
@@ -210,7 +210,7 @@ fn guest_calls_per_source_are_limited_cluster_wide() {
     assert!(replies.iter().all(is_admitted), "{replies:?}");
     assert_restart_preserves_state(&world);
     let before = (world.cdrs().len(), world.events().len());
-    // One IPv6 subscriber has a whole /64.
+    // The limit applies to the whole /64, because a single IPv6 subscriber controls all of it.
     let sixth = call(&mut world, "2001:db8::2", 5);
     assert_eq!(sixth, Reply::CallRefused(Cause::GUEST_CALL_LIMIT));
     assert_eq!((world.cdrs().len(), world.events().len()), before);

@@ -55,7 +55,7 @@ fn sessions(world: &World) -> usize {
 }
 
 #[test]
-fn sessions_are_limited_and_expire_like_invitations() {
+fn session_count_is_limited_and_sessions_and_invitations_expire() {
     let mut world = world();
     for _ in 0..SESSIONS_MAX + 2 {
         change(&mut world, login(None, None));
@@ -90,7 +90,8 @@ fn rollback_restores_the_user_but_no_session() {
     assert_eq!((user(&world), sessions(&world)), (before, 0));
 }
 
-/// Dials Amy's code at 1002 and enters these PINs. False if there was no prompt.
+/// Dials Amy's hot-desking code from 1002 and enters one PIN for each of `pins`, correct where it is `true`. Returns
+/// whether the PBX prompted for a PIN.
 fn hot_desk(world: &mut World, pins: &[bool]) -> bool {
     let Reply::Call { call, leg } = world.invite_at(1, "1002", "*111001") else {
         panic!("the code is refused");
@@ -223,7 +224,7 @@ fn sip_password_reset_drops_phones_but_not_the_softphone() {
     assert_eq!(contacts(&world), ["sip:1001@browser"]);
 }
 
-/// Extension 1001 without its agent, for a client.
+/// A site in which extension 1001 has no agent and belongs to `client`.
 fn site_for_client(client: &str) -> Site {
     let mut site = site();
     site.agents.remove(&"amy".into());
@@ -279,7 +280,7 @@ fn only_the_first_portal_user_inherits_the_extensions_settings() {
 }
 
 #[test]
-fn role_change_fences_logins_and_keeps_credentials() {
+fn role_change_rejects_in_flight_logins_and_keeps_credentials() {
     let mut world = world();
     let password = Some(Credential::Password("hash".to_owned()));
     change(&mut world, login(None, password.clone()));

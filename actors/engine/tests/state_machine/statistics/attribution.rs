@@ -1,4 +1,5 @@
-//! Attribution of campaign calls to queues and of transfers to their recipients, and outcomes set through the API.
+//! Attribution in statistics and billing: which queue a campaign call counts for, how the recipient of a transfer is
+//! credited, and how outcomes set through the API are counted.
 
 use std::collections::BTreeSet;
 
@@ -100,7 +101,7 @@ fn reviewed_agents(world: &World, call: CallId) -> Vec<String> {
 }
 
 #[test]
-fn campaign_calls_reach_their_queue_and_client() {
+fn campaign_calls_are_attributed_to_their_queue_and_client() {
     for (queue, attributed) in
         [(Some("support"), Some("support")), (Some("shared"), Some("shared")), (Some("sales"), None), (None, None)]
     {
@@ -295,7 +296,7 @@ fn api_outcome_survives_a_transfer() {
 }
 
 #[test]
-fn recipients_opt_out_overrides_a_later_outcome() {
+fn opt_out_by_transfer_recipient_overrides_a_later_outcome() {
     let mut world = world_with(|_, _| {});
     let (call, customer, amy) = connect(&mut world, true);
     hand_to_dan(&mut world, call, amy, Handover::Desktop);
@@ -341,7 +342,8 @@ fn outcome_stays_with_the_client_when_its_queue_is_reassigned() {
             hang_up(&mut world, call, customer);
         }
         set_outcome(&mut world, call, Some("amy"), "order");
-        // The queue began without a client, so Acme has share 1 and Zeta share 2.
+        // Per-client counters are indexed by the queue's successive owners. The queue started without a client, so Acme
+        // is index 1 and Zeta index 2.
         let per_client_counters = |world: &World| {
             [1, 2].map(|owner_index| {
                 let intervals = world.outcomes(&Subject::Queue("support".into()).per_client_subject(owner_index));
@@ -392,7 +394,7 @@ fn case_opened_by_another_clients_agent_goes_to_the_calls_queue() {
 }
 
 #[test]
-fn opt_out_in_another_clients_queue_follows_the_campaign() {
+fn opt_out_in_another_clients_queue_goes_on_the_campaign_clients_dnc_list() {
     let mut world = world_with(|site, _| {
         for client in site.clients.values_mut() {
             client.own_dnc = true;

@@ -14,14 +14,16 @@ use strowger_state::State;
 
 use crate::harness::World;
 
-/// Invariants that hold after every entry, beyond those the state checks itself.
-pub fn check(world: &World) {
+/// Asserts the invariants that must hold after every log entry, in addition to those that the state machine checks
+/// itself.
+pub fn check_invariants(world: &World) {
     let cdrs = world.cdrs();
     let recorded: BTreeSet<CallId> = cdrs.iter().map(|cdr| cdr.call).collect();
     assert_eq!(cdrs.len(), recorded.len(), "duplicate CDR");
     cdrs.iter().for_each(segments_add_up);
     world.state(|state| {
-        // Agents who answered too late still hear the late-answer notice.
+        // A call can stay live after its CDR is written, while agents who answered too late hear the late-answer
+        // notice.
         let too_late = state.calls.values().filter(|call| call.is_cdr_written);
         // A callback offer produces no CDR.
         let too_late = too_late.filter(|call| call.callback.is_none() || call.attempt > 0);
@@ -29,7 +31,7 @@ pub fn check(world: &World) {
         let live = state.calls.values();
         let live = live.filter(|call| call.callback.is_none() && !call.is_cdr_written);
         let total = world.arrived.len() + world.refused;
-        // Callback attempts have no arrival.
+        // Callback attempts are originated by the PBX, so they are not among the arrived calls.
         let non_callback = cdrs.iter().filter(|cdr| cdr.callback.is_none());
         assert_eq!(non_callback.count() + live.count(), total, "missing CDR");
         let mut live = state.calls.keys();
@@ -51,8 +53,8 @@ pub fn check(world: &World) {
     });
 }
 
-/// A call's segments add up to its talk time, except after a transfer (ringing in between) or in a conference (one
-/// segment per party).
+/// Asserts that a call's talk and hold segments add up to its talk time. They may add up to less after a transfer,
+/// which has ringing in between, or in a conference, which has its own segment for each party.
 fn segments_add_up(cdr: &CdrRow) {
     let ms = |segment: &Segment| segment.to.expect("all CDR segments are closed").since(segment.from);
     let is_connected = |segment: &&Segment| matches!(segment.kind, SegmentKind::Talk | SegmentKind::Hold);
@@ -106,8 +108,10 @@ fn stats_match_cdrs(state: &State, cdrs: &[CdrRow]) {
     }
 }
 
-/// The events on CDRs and live calls add up to the statistics exactly. Excludes counters that no call carries: agent
-/// times, and offers, since a callback that only rings an agent produces no CDR.
+/// Asserts that the statistics equal the sum of the events recorded on CDRs and live calls.
+///
+/// Counters that cannot be derived from calls are excluded: agent times, and offers, because a callback that only rings
+/// an agent produces no CDR.
 fn assert_events_add_up(state: &State, cdrs: &[CdrRow]) {
     let call_counters = |counters: &StatsCounters| StatsCounters {
         offers: 0,
@@ -204,7 +208,8 @@ fn intervals_add_up(world: &World, state: &State, cdrs: &[CdrRow]) {
             | Subject::ChannelAgent(..) => {}
         }
     }
-    // A transfer to a colleague counts for no queue, and a pickup at a plain extension for no agent.
+    // An answer after a transfer to a colleague counts for an agent but no queue. A pickup at an extension without an
+    // agent counts for a queue but no agent.
     let transferred = count_answers(state, cdrs, |event| event.queue.is_none());
     let picked_up = count_answers(state, cdrs, |event| event.agent.is_none());
     assert_eq!(by_queues + transferred, by_agents + picked_up, "each answer belongs to one agent");

@@ -1,4 +1,5 @@
-//! Daily checks of targets, and the split and rollback of IVR canaries.
+//! Daily checks of KPI targets, and IVR canaries: splitting traffic between the baseline and candidate flows, and
+//! rolling the candidate back.
 
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::CallId;
@@ -25,7 +26,8 @@ fn goal() -> Goal {
     Goal { metric: Metric::Abandonment, permille: 400, min_sample: 3, ..Goal::default() }
 }
 
-/// 4008 routes to `old` directly, 4077 via `front`. `new` falls back to `old`.
+/// A site whose canary tests the flow `new` against the baseline flow `old`. 4008 routes to `old` directly, and 4077
+/// reaches it through the flow `front`. `new` continues into `old`.
 fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
     let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
@@ -61,7 +63,7 @@ fn press(world: &mut World, call: CallId) {
     world.run();
 }
 
-/// Runs a whole IVR call. Returns whether it got the candidate.
+/// Runs an IVR call until the caller hangs up. Returns whether it was routed to the candidate flow.
 fn run_call(world: &mut World, from: &str, gives_input: bool) -> bool {
     let call = world.call(from, "4008");
     let is_candidate = script(world, call) == flow("new");
@@ -122,7 +124,7 @@ fn rollback_needs_minimum_sample_and_holds_until_restarted() {
 }
 
 #[test]
-fn early_abandons_are_weighed_against_active_calls() {
+fn rollback_check_counts_calls_still_in_progress() {
     let mut world = World::with_site(canary_site(100, false));
     let calls: Vec<CallId> = (0..10).map(|n| world.call(&format!("+493055{n}"), "4008")).collect();
     for (ended, call) in (1..=5).zip(calls) {
@@ -159,7 +161,7 @@ fn loop_through_the_candidate_is_detected() {
 }
 
 #[test]
-fn each_day_counts_once_and_a_quiet_day_keeps_the_breach() {
+fn daily_check_counts_once_and_too_small_a_sample_keeps_the_breach() {
     let mut world = World::with_site(canary_site(0, false));
     let check = |day: u64, permille, sample| TargetCheck {
         day: day.to_string(),

@@ -29,7 +29,7 @@ fn ringing_training_call() -> (World, CallId, LegId) {
 }
 
 #[test]
-fn training_call_plays_turns_and_leaves_no_stats() {
+fn training_call_plays_scenario_prompts_and_leaves_no_stats() {
     let (mut world, call, leg) = ringing_training_call();
     world.answer_leg(call, leg);
     assert_eq!(world.agent("amy"), AgentState::Paused);

@@ -39,7 +39,7 @@ fn reachability(world: &World) -> TrunkReachability {
     world.state(|state| state.trunk_reachability(&(tenant(), "a".into())))
 }
 
-/// The first destination that a call tries.
+/// Places a call to `number`, hangs up, and returns the first destination that it tried.
 fn first_target(world: &mut World, number: &str) -> String {
     let call = world.call("1001", number);
     let target = last_target(world, call);
@@ -75,12 +75,12 @@ fn down_destination_is_tried_last() {
 #[test]
 fn disabled_trunk_takes_no_outbound_calls() {
     let mut world = World::with_site(two_trunks(5));
-    let enable = |on| Action::EnableTrunk { trunk: TrunkName::from("a"), on };
-    assert_eq!(world.act(enable(false)), Reply::Done);
+    let set_enabled = |on| Action::EnableTrunk { trunk: TrunkName::from("a"), on };
+    assert_eq!(world.act(set_enabled(false)), Reply::Done);
     assert_eq!(first_target(&mut world, "95550"), B1, "the other trunk");
     let inbound = world.call("via-a", "4008");
     assert!(world.is_live(inbound), "inbound calls are still accepted");
-    assert_eq!(world.act(enable(true)), Reply::Done);
+    assert_eq!(world.act(set_enabled(true)), Reply::Done);
     assert_eq!(first_target(&mut world, "95550"), A1);
 }
 
@@ -136,7 +136,7 @@ fn all_addresses_of_a_host_are_tried_before_the_next() {
 }
 
 #[test]
-fn next_address_gets_the_last_channel_of_a_trunk() {
+fn retry_at_next_address_reuses_the_trunks_only_channel() {
     let mut world = World::with_site(two_trunks(1));
     let call = world.call("1001", "95550");
     let leg = world.leg(call, is_trunk_leg).id;
@@ -147,7 +147,7 @@ fn next_address_gets_the_last_channel_of_a_trunk() {
     assert_ne!(world.leg(call, is_trunk_leg).id, leg, "a second attempt");
 }
 
-/// The response timeouts of a call's first trunk leg: until failover, and in total.
+/// The timeouts of a call's first trunk leg, in ms: when the next destination is tried, and when the leg is ended.
 fn timeouts(world: &mut World, number: &str) -> (u64, Option<u64>) {
     let call = world.call("1001", number);
     let leg = world.leg(call, is_trunk_leg);

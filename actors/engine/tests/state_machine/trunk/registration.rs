@@ -1,5 +1,5 @@
-//! Trunks that register with their carrier: the registered address and its effect on routing. Also the site's public
-//! NAT address.
+//! Trunks that register with their carrier: which service address is registered, and how the registration state affects
+//! routing. Also covers the site's public NAT address.
 
 use std::net::IpAddr;
 
@@ -50,7 +50,7 @@ fn registrar_report(world: &World, is_up: bool, is_failing: bool) -> RegistrarRe
     }
 }
 
-fn report(world: &mut World, is_up: bool, is_failing: bool) -> Reply {
+fn report_registration(world: &mut World, is_up: bool, is_failing: bool) -> Reply {
     let status = registrar_report(world, is_up, is_failing);
     world.propose(Command::RegistrarStatus(status))
 }
@@ -64,7 +64,7 @@ fn event_count(world: &World, kind: &str) -> usize {
     events.iter().filter(|event| event.kind == kind).count()
 }
 
-/// The first destination that a call tries.
+/// Places a call, hangs up, and returns the first destination that it tried.
 fn first_target(world: &mut World) -> String {
     let call = world.call("1001", "95550");
     let target = last_target(world, call);
@@ -77,10 +77,10 @@ fn unregistered_trunk_is_tried_last() {
     for (auth, unregistered_target) in [(TrunkAuth::Register, B1), (TrunkAuth::Both, A1)] {
         let mut world = World::with_site(site_with_registration(auth));
         assert_eq!(trunk_state(&world), TrunkState::Registering);
-        assert_eq!(report(&mut world, false, true), Reply::Done);
+        assert_eq!(report_registration(&mut world, false, true), Reply::Done);
         assert_eq!(trunk_state(&world), TrunkState::Down);
         assert_eq!(first_target(&mut world), unregistered_target);
-        report(&mut world, true, false);
+        report_registration(&mut world, true, false);
         assert_eq!(trunk_state(&world), TrunkState::Up);
         let server = |state: &State| state.trunks[&trunk_key()].registration.as_ref()?.server;
         let server = world.state(server).map(|server| server.to_string());
@@ -89,7 +89,7 @@ fn unregistered_trunk_is_tried_last() {
         let restored = Replica::restored(&world.replica.rows);
         assert_eq!(restored.dump(), world.replica.dump());
         // A failed refresh emits no event while the registration is still valid.
-        report(&mut world, true, true);
+        report_registration(&mut world, true, true);
         assert_eq!(event_count(&world, "trunk.registered"), 1);
         assert_eq!(event_count(&world, "trunk.unregistered"), 1);
     }
@@ -99,13 +99,13 @@ fn unregistered_trunk_is_tried_last() {
 fn failing_since_is_the_time_of_the_first_failure() {
     let mut world = World::with_site(site_with_registration(TrunkAuth::Register));
     let since = |world: &World| world.state(|state| state.trunks[&trunk_key()].registration.as_ref()?.failing_since);
-    report(&mut world, false, true);
+    report_registration(&mut world, false, true);
     let first = since(&world);
     assert!(first.is_some());
     world.advance(30_000);
-    report(&mut world, false, true);
+    report_registration(&mut world, false, true);
     assert_eq!(since(&world), first);
-    report(&mut world, true, false);
+    report_registration(&mut world, true, false);
     assert_eq!(since(&world), None);
 }
 
@@ -121,11 +121,11 @@ fn registered_address_survives_failover() {
     assert_ne!(world.state(|state| state.holder(before)), Some(holder));
     let late = world.propose(Command::RegistrarStatus(old));
     assert_eq!(expect_rejection(&late), &Rejection::Stale);
-    assert_eq!(report(&mut world, true, false), Reply::Done);
+    assert_eq!(report_registration(&mut world, true, false), Reply::Done);
 }
 
 #[test]
-fn password_and_registration_follow_the_account() {
+fn account_changes_reset_registration_and_removal_deletes_password() {
     let mut world = World::with_site(two_trunks(5));
     let secret = account_secret(&trunk_key().1);
     let key = secret_key(&tenant(), &secret);
@@ -137,7 +137,7 @@ fn password_and_registration_follow_the_account() {
         times: Vec::new(),
     };
     world.propose(Command::SiteApply(apply));
-    report(&mut world, true, false);
+    report_registration(&mut world, true, false);
     assert_eq!(world.replica.rows.get(Table::Secret, &key), Some(vec![7]));
     // A new channel limit keeps the registration; a new user name resets it.
     let mut site = site_with_registration(TrunkAuth::Register);

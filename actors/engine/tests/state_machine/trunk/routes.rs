@@ -1,4 +1,5 @@
-//! Routes per extension and with patterns, crossed with forwarding, transfer, barring and emergency calls.
+//! Per-extension routes with dial patterns, and how they interact with forwarding, transfer, call barring and emergency
+//! calls.
 
 use strowger_model::call::{Cause, LegRole};
 use strowger_model::command::Reply;
@@ -61,7 +62,7 @@ fn barring_applies_with_and_without_the_prepended_digits() {
 }
 
 #[test]
-fn emergency_calls_prefer_the_extensions_route_unmodified() {
+fn emergency_call_uses_extension_route_without_prepended_digits() {
     for (by, expected) in [("1001", "112@private"), ("1002", "112@out")] {
         let mut world = world_with_private_trunk();
         let call = world.call(by, "0112");

@@ -16,8 +16,8 @@ const LEGACY_URI: &str = "sip:1050@127.0.0.81:5060";
 const LEGACY_BACKUP_URI: &str = "sip:1050@127.0.0.82:5060";
 const MOBILE: &str = "sip:01711234@127.0.0.83:5060";
 
-/// The legacy PBX `old`, whose numbers begin with 1, and the carrier `out`. Callers from `old` may dial out. 1050 is
-/// still on the legacy PBX, and 4100 routes to a mobile.
+/// A site with two trunks: `old` to the legacy PBX, whose numbers begin with 1, and `out` to the carrier. Callers from
+/// `old` may dial out. 1050 is still on the legacy PBX, and 4100 routes to a mobile.
 fn site_with_legacy_pbx() -> Site {
     let mut site = site();
     let trunk = |hosts: &[&str]| TrunkSpec {
@@ -116,7 +116,7 @@ fn number_routes_to_the_legacy_pbx_with_failover() {
 }
 
 #[test]
-fn probing_by_the_legacy_pbx_leaves_no_cdr_or_event() {
+fn unroutable_call_from_legacy_pbx_leaves_no_cdr_or_event() {
     let mut world = world();
     let before = (world.cdrs().len(), world.events().len());
     let from = caller("via-old");
@@ -204,7 +204,7 @@ fn emergency_call_never_returns_over_its_inbound_trunk() {
     }
     let mut world = World::with_site(site);
     let existing = world.call("via-old", "4008");
-    // By our count, every channel of the legacy PBX is in use.
+    // The first call occupies the only channel of the trunk to the legacy PBX.
     let call = world.call("via-old", "112");
     let emergency_uri = "sip:112@127.0.0.83:5060";
     assert_eq!(dialled(&world, call), [emergency_uri]);

@@ -106,7 +106,7 @@ fn confirm_stored(world: &mut World, call: CallId, is_replicated: bool) {
     world.run();
 }
 
-/// Records a message of `ms` after the greeting, and hangs up.
+/// Calls a mailbox, records a message of `ms` milliseconds after the greeting, and hangs up.
 pub fn leave_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallId {
     let call = world.call(from, to);
     if world.call_state(call) == "ringing" {
@@ -277,7 +277,8 @@ fn wrong_pins_lock_remote_access_for_an_hour() {
             world.caller_hangs_up(call);
         }
     }
-    // The mailbox is locked for other phones, and the guessing phone for other mailboxes.
+    // The mailbox is now locked for other phones too, and the phone that entered the wrong PINs is locked out of other
+    // mailboxes.
     for (from, to) in [("1006", "*971002"), ("1005", "*971001")] {
         let call = world.call(from, to);
         assert!(!world.is_live(call), "{from} to {to}");
@@ -318,7 +319,7 @@ fn calling_the_sender_back_follows_the_dial_plan() {
         international_prefix: "00".to_string(),
         ..Numbering::default()
     };
-    // With an outside-line prefix, and in national format.
+    // One site dials with an outside-line prefix, the other in national format.
     for (strip, numbering, dialled) in [(1, Numbering::default(), "+4930555"), (0, country, "030555")] {
         let mut site = voicemail_site();
         site.numbering = numbering;
@@ -433,7 +434,7 @@ fn voicemail_only_callbacks_cannot_be_requested_by_dtmf() {
 }
 
 #[test]
-fn mailbox_capacity_is_bounded_and_guests_get_half() {
+fn mailbox_capacity_is_bounded_and_guests_can_fill_only_half() {
     let mut world = world();
     let (guest, customer) = ("claims +4930555", "+4930555");
     let half = limits::MESSAGES_PER_MAILBOX / 2;
@@ -472,7 +473,7 @@ fn mailbox_capacity_is_bounded_and_guests_get_half() {
 }
 
 #[test]
-fn one_extension_gets_a_quarter_of_a_mailbox() {
+fn one_extension_can_fill_only_a_quarter_of_a_mailbox() {
     let mut world = world();
     for _ in 0..limits::MESSAGES_PER_MAILBOX / 4 {
         leave_message(&mut world, "1003", "5000", 2_500);
@@ -546,7 +547,7 @@ fn lost_count(world: &World, name: &str) -> usize {
 }
 
 /// The call that offers a callback to an agent.
-fn offer(world: &World) -> CallId {
+fn callback_offer_call(world: &World) -> CallId {
     let offer = world.state(|state| {
         let mut rows = state.callbacks.values();
         rows.find_map(|row| row.state.call())
@@ -570,7 +571,8 @@ fn missing_audio_is_announced_and_the_message_stays_new() {
     let call = world.call("1002", "*97");
     answer_prompt(&mut world, call, MenuAnswer::NoInput);
     let mut recordings = Vec::new();
-    // First the replica nodes are down, then they are removed.
+    // In the first round the nodes that store the audio are only down. In the second they have been removed, so the
+    // audio is lost.
     for is_lost in [false, true] {
         press(&mut world, call, '1');
         let MailboxAudio::Recorded(recording) = mailbox_audio(&world, call) else {
@@ -590,7 +592,7 @@ fn missing_audio_is_announced_and_the_message_stays_new() {
     press(&mut world, call, '2');
     assert_eq!(counts(&world, "1002"), (1, 0));
     world.caller_hangs_up(call);
-    // An old node's data directory is restored.
+    // A node returns with a restored data directory, and reports that it has the audio.
     let replica = AudioReplica { recording: recordings[0], samples: Some(24_000) };
     let report = Command::RecordingCopies { node: NodeId(1), copies: vec![replica] };
     assert_eq!(world.propose(report), Reply::Done);
@@ -640,7 +642,7 @@ fn callback_announces_missing_audio_before_dialling() {
         leave_message(&mut world, "1005", "5000", 3_000);
         world.sign_in("bob");
         world.run();
-        let offer = offer(&world);
+        let offer = callback_offer_call(&world);
         let leg = world.leg_at(offer, "sip:1002@desk");
         world.answer_leg(offer, leg);
         let Audio::Replay(recording, ..) = leg_audio(&world, offer, leg) else {
@@ -656,7 +658,8 @@ fn callback_announces_missing_audio_before_dialling() {
     }
 }
 
-/// Plays Bob a message whose caller cannot be called back. Returns the offer's call and his leg.
+/// Starts playing agent Bob a voicemail whose caller cannot be called back. Returns the world, the callback offer's
+/// call and Bob's leg.
 fn play_undiallable_message(from: &str) -> (World, CallId, LegId) {
     let mut site = voicemail_site();
     site.routes[0].strip = 1;
@@ -668,7 +671,7 @@ fn play_undiallable_message(from: &str) -> (World, CallId, LegId) {
     leave_message(&mut world, from, "5000", 3_000);
     world.sign_in("bob");
     world.run();
-    let offer = offer(&world);
+    let offer = callback_offer_call(&world);
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answer_leg(offer, leg);
     assert!(matches!(leg_audio(&world, offer, leg), Audio::Replay(..)), "{from}");
@@ -676,7 +679,7 @@ fn play_undiallable_message(from: &str) -> (World, CallId, LegId) {
 }
 
 #[test]
-fn message_is_done_when_an_agent_hangs_up_near_its_end() {
+fn message_counts_as_played_if_agent_hangs_up_near_its_end() {
     for (played_ms, is_done) in [(1_500, false), (2_700, true)] {
         let (mut world, offer, leg) = play_undiallable_message("+33555");
         world.register("1003", "desk", 36_000);
@@ -697,7 +700,7 @@ fn message_is_done_when_an_agent_hangs_up_near_its_end() {
 }
 
 #[test]
-fn message_from_an_undiallable_number_is_only_played() {
+fn message_from_undiallable_number_is_played_without_callback() {
     // A barred number, and an unverified one.
     for from in ["+33555", "claims +4930555"] {
         let (mut world, offer, leg) = play_undiallable_message(from);

@@ -138,7 +138,7 @@ impl Parser<'_> {
     }
 
     /// The error for something missing before the next token.
-    fn expected(&self, what: &str, next: &str) -> FormulaError {
+    fn expected_error(&self, what: &str, next: &str) -> FormulaError {
         let location = match self.tokens.first() {
             Some(token) => format!("before `{}`", truncate(&token.text)),
             None => String::from("at the end"),
@@ -154,7 +154,7 @@ impl Parser<'_> {
         let is_end = [")", "]"].into_iter().any(|end| self.next_is_symbol(end));
         match self.tokens.first() {
             Some(token) if !is_end => Err(unexpected_token(token)),
-            _ => Err(self.expected(&format!("`{bracket}`"), "close the bracket")),
+            _ => Err(self.expected_error(&format!("`{bracket}`"), "close the bracket")),
         }
     }
 
@@ -229,7 +229,7 @@ impl Parser<'_> {
             let op = if is_negated { CompareOp::NotEqual } else { CompareOp::Equal };
             return self.compare(at, left, op);
         } else if is_negated {
-            return Err(self.expected("`in`", "use `not in [\"…\"]`, or put `not` before the condition"));
+            return Err(self.expected_error("`in`", "use `not in [\"…\"]`, or put `not` before the condition"));
         } else {
             return Ok(left);
         };
@@ -255,14 +255,14 @@ impl Parser<'_> {
         if self.eat_keyword("with") {
             Ok(Some(CompareOp::BeginsWith))
         } else {
-            Err(self.expected("`with`", "use `begins with`"))
+            Err(self.expected_error("`with`", "use `begins with`"))
         }
     }
 
     fn in_list(&mut self, value: ExprNode, is_negated: bool) -> Result<Expr, FormulaError> {
         if !self.eat_symbol("[") {
             let next = "put the values in square brackets: `in [\"Berlin\", \"Bonn\"]`";
-            return Err(self.expected("a list", next));
+            return Err(self.expected_error("a list", next));
         }
         let list = self.list("]")?;
         Ok(Expr::In(Box::new(InList { value, is_negated, list })))
@@ -329,7 +329,7 @@ impl Parser<'_> {
             return Ok(node);
         }
         let expr = match remaining.first().map(|token| &token.token) {
-            None | Some(FormulaToken::Symbol(_)) => return Err(self.expected("a value", VALUE_HINT)),
+            None | Some(FormulaToken::Symbol(_)) => return Err(self.expected_error("a value", VALUE_HINT)),
             Some(FormulaToken::Text(text)) => Expr::Literal(Value::Text(Cow::Owned(text.clone()))),
             Some(FormulaToken::Date(date)) => Expr::Literal(Value::Date(*date)),
             Some(FormulaToken::QuotedIdent(name)) => Expr::Field(name.clone()),
@@ -416,7 +416,7 @@ impl Parser<'_> {
             return Ok(());
         }
         let next = "use the full form `if … then … else …`";
-        Err(self.expected(&format!("`{keyword}`"), next))
+        Err(self.expected_error(&format!("`{keyword}`"), next))
     }
 
     /// Parses a function call after its opening parenthesis. `name` is in lower case.
@@ -454,7 +454,7 @@ impl Parser<'_> {
         let remaining = self.tokens;
         let path = match remaining.first().map(|token| &token.token) {
             Some(FormulaToken::Ident(path) | FormulaToken::QuotedIdent(path)) => path.as_str(),
-            _ => return Err(self.expected("a record type", "add one, such as `purchase`")),
+            _ => return Err(self.expected_error("a record type", "add one, such as `purchase`")),
         };
         self.advance();
         let (kind, field) = path.split_once('.').unwrap_or((path, ""));

@@ -7,11 +7,12 @@ use strowger_formats::document::{Cell, Chart, Colour, Document, Mark, Section, S
 
 use crate::error::Failure;
 
-/// Weeks of a forecast that are also charted by interval.
+/// The maximum number of forecast weeks that get an intraday chart.
 const WEEKS_MAX: usize = 5;
 
-/// Charts the daily totals after their history, each week by interval, and any backtest.
-pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), Failure> {
+/// Writes charts of past and forecast daily totals, of each forecast week by interval, and of the backtest if there is
+/// one.
+pub fn write_forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), Failure> {
     let days: Vec<&[CallVolume]> =
         forecast.intervals.chunk_by(|volume, other| day(&volume.start) == day(&other.start)).collect();
     let dates = forecast.history.iter().chain(days.iter().filter_map(|day| day.first()));
@@ -54,7 +55,7 @@ pub fn forecast(file: &Path, subject: &str, forecast: &Forecast) -> Result<(), F
 }
 
 /// Charts scheduled and needed agents for each pool and day.
-pub fn coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Failure> {
+pub fn write_coverage(file: &Path, period: &str, coverage: &Coverage) -> Result<(), Failure> {
     let chart = |intervals: &[CoverageInterval]| {
         let labels: Vec<String> =
             intervals.iter().map(|interval| interval.start.get(11..).unwrap_or_default().to_owned()).collect();

@@ -1,4 +1,4 @@
-//! `strowger forecast`: expected calls, from the cluster's statistics or offline from a file.
+//! `strowger forecast`: forecasts call volume from the cluster's statistics, or offline from a file.
 
 use std::path::{Path, PathBuf};
 
@@ -59,7 +59,7 @@ pub struct ForecastArgs {
 }
 
 impl ForecastArgs {
-    /// The first day and the number of days.
+    /// Returns the first day of the forecast and its length in days.
     fn horizon(&self, today: impl FnOnce() -> Result<Date, Failure>) -> Result<(Option<String>, Option<u16>), Failure> {
         let Some(text) = self.period.as_ref().or(self.to.as_ref().and(self.from.as_ref())) else {
             return Ok((self.from.clone(), self.days));
@@ -115,7 +115,7 @@ impl FormatArgs {
             encoding: self.encoding.clone(),
         };
         let source = args.source()?;
-        let options = args.options_in(Locale::default(), &self.notation);
+        let options = args.options_with_locale(Locale::default(), &self.notation);
         let log = CallLog::read(&source, &options, &zone.cloned().unwrap_or(TimeZone::UTC));
         if let Some(log) = log.map_err(|error| args.failure(error))? {
             if let Some(queue) = queue {
@@ -163,7 +163,7 @@ pub(in crate::cli) fn run(
         (forecast, file.file_name().unwrap_or_default().display().to_string())
     } else {
         let dates: Vec<String> = holidays.keys().map(Date::to_string).collect();
-        let seconds = args.interval.as_deref().and_then(|text| crate::text::duration_s(text).ok());
+        let seconds = args.interval.as_deref().and_then(|text| crate::text::parse_duration_s(text).ok());
         let query = [
             ("queue", args.queue.clone()),
             ("from", from),
@@ -178,7 +178,7 @@ pub(in crate::cli) fn run(
         )
     };
     if let Some(file) = &args.chart {
-        charts::forecast(file, &subject, &forecast)?;
+        charts::write_forecast(file, &subject, &forecast)?;
     }
     print_notes(&forecast.notes);
     if args.backtest {
@@ -206,7 +206,7 @@ fn load_holidays(args: &ForecastArgs, session: impl Fn() -> Result<Session, Fail
         let file = TableArgs { file: value.into(), ..TableArgs::default() };
         let schema = forecast::holiday_schema();
         let mut options = match args.history {
-            Some(_) => file.options_in(Locale::default(), &args.format.notation),
+            Some(_) => file.options_with_locale(Locale::default(), &args.format.notation),
             None => file.options(&session()?, &args.format.notation)?,
         };
         let mut table = file.open(&schema, &options)?;

@@ -84,7 +84,7 @@ pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Fa
             ];
             let mut coverage = session.client.call(ops::shift_coverage().params(&query))?;
             if let Some(file) = chart {
-                charts::coverage(&file, &period, &coverage)?;
+                charts::write_coverage(&file, &period, &coverage)?;
             }
             print_notes(&coverage.notes);
             if session.output == Output::Table {
@@ -117,7 +117,7 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
     table_import::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
 }
 
-/// Reports a line that the node has rejected like any other error in the file.
+/// Reformats the node's rejection of an imported line as a `file:line` error, like those found locally.
 fn as_file_error(args: &TableArgs, mut failure: Failure) -> Failure {
     if let Failure::Api { exit, status: Some(422), problem } = &mut failure {
         let line = problem.location.take().unwrap_or_default().replace("line ", ":");

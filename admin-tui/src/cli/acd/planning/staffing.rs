@@ -111,7 +111,7 @@ impl StaffingArgs {
         };
         let staffed = self.agents.map(|agents| erlang::after_shrinkage(agents.into(), shrinkage));
         let available =
-            staffed.or_else(|| erlang::min_servers(suffices)).ok_or_else(|| too_large(erlangs, "agents"))?;
+            staffed.or_else(|| erlang::min_servers(suffices)).ok_or_else(|| too_large_error(erlangs, "agents"))?;
         let service = load.service(available);
         Ok(json!({
             "model": if self.patience.is_some() { "Erlang A" } else { "Erlang C" },
@@ -132,14 +132,14 @@ impl StaffingArgs {
         let needed = self
             .blocking
             .and_then(|limit| erlang::min_servers(|channels| erlang::blocking(channels, erlangs) <= limit));
-        let channels = self.channels.or(needed).ok_or_else(|| too_large(erlangs, "channels"))?;
+        let channels = self.channels.or(needed).ok_or_else(|| too_large_error(erlangs, "channels"))?;
         Ok(
             json!({"model": "Erlang B", "erlangs": rounded(erlangs, 4), "channels": channels, "blocking": erlang::blocking(channels, erlangs)}),
         )
     }
 }
 
-fn too_large(erlangs: f64, servers: &str) -> Failure {
+fn too_large_error(erlangs: f64, servers: &str) -> Failure {
     Failure::usage(
         format!("{erlangs:.0} erlangs need more than {SERVERS_MAX} {servers}"),
         "check the units of --interval and --aht",
@@ -172,7 +172,7 @@ fn parse_duration(text: &str) -> Result<f64, &'static str> {
     parse_seconds(text).filter(|seconds| *seconds >= 1.0).ok_or("use a duration from 1s to 24h, such as 180s or 30m")
 }
 
-/// A bare `30` could mean minutes or seconds.
+/// Parses an interval. A unit is required, because a bare `30` could mean minutes or seconds.
 fn parse_interval(text: &str) -> Result<f64, &'static str> {
     if text.ends_with(char::is_alphabetic) { parse_duration(text) } else { Err("give a unit, such as 30m or 1h") }
 }

@@ -7,11 +7,11 @@ use super::{Check, Outcome, check};
 use crate::cli::Session;
 use crate::text;
 
-/// `None` for a scoped login, or a node that lacks the route.
+/// Returns `None` if the token's scope forbids the request, or the node lacks the API route.
 pub(super) fn run(session: &Session, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
     let status = session.client.call(ops::ca_show()).ok()?;
     let expiry = match &status.certificates.first()?.expires_at {
-        Some(expires_at) => format!("valid until {}", text::local(expires_at, zone)),
+        Some(expires_at) => format!("valid until {}", text::format_local_time(expires_at, zone)),
         None => "never expires".to_owned(),
     };
     let alarm = alarms.iter().find(|alarm| alarm.code == "SW1252");

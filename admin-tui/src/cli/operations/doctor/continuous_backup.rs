@@ -24,7 +24,7 @@ pub(super) fn run(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Optio
                       `strowgerd backup --to DIR --key-to FILE` and store FILE separately";
         return Some(finding(advice, Outcome::Warning));
     }
-    let (from, to) = (text::local(from, zone), text::local(to, zone));
+    let (from, to) = (text::format_local_time(from, zone), text::format_local_time(to, zone));
     let lag = backup.lag_ms.div_ceil(1_000);
     let window = format!("restorable from {from} to {to}; at most {lag} s behind");
     Some(check(name, &[], window).needs_quorum(alarms))

@@ -8,7 +8,7 @@ use super::{Check, Outcome, alarms_with_remedy, check};
 use crate::text;
 
 const NAME: &str = "scrub";
-/// Enough for a pass over several terabytes.
+/// A scrub is overdue after this long, which is enough for one pass over several terabytes.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 pub(super) fn check_scrub(nodes: &[Node], alarms: &[Alarm], now: Timestamp, zone: &TimeZone) -> Check {
@@ -19,7 +19,7 @@ pub(super) fn check_scrub(nodes: &[Node], alarms: &[Alarm], now: Timestamp, zone
         }
     }
     let describe = |node: &Node| match (&node.scrubbed_at, node.applied) {
-        (Some(at), _) => format!("{} completed {}", node.id, text::local(at, zone)),
+        (Some(at), _) => format!("{} completed {}", node.id, text::format_local_time(at, zone)),
         (None, Some(_)) => format!("{} not completed yet", node.id),
         (None, None) => format!("no response from {}", node.id),
     };

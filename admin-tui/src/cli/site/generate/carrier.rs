@@ -12,9 +12,10 @@ pub(super) struct Carrier {
     pub(super) account: Option<String>,
     /// SIP URIs of the carrier's servers.
     pub(super) servers: Vec<String>,
-    /// Source networks of inbound calls. Empty with an account, which identifies the calls instead.
+    /// Source networks of inbound calls. Empty if the carrier requires registration, because calls are then matched by
+    /// account.
     pub(super) sources: Vec<String>,
-    /// The trunk keys of a preset, which replace `servers` and `sources`.
+    /// TOML trunk settings from a carrier preset, used instead of `servers` and `sources`.
     pub(super) preset: Option<String>,
 }
 
@@ -26,7 +27,7 @@ impl Carrier {
     /// Parses a preset, `HOST`, or `USER@HOST` for a carrier that requires registration.
     fn parse(text: &str) -> Result<Self, Failure> {
         let text = text.trim();
-        if let Some(keys) = presets::keys(text)? {
+        if let Some(keys) = presets::expand(text)? {
             let account = text.split(':').nth(1).filter(|_| keys.contains(presets::SECRET));
             return Ok(Self {
                 account: account.map(str::to_owned),

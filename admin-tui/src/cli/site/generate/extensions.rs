@@ -22,7 +22,7 @@ pub(super) struct ExtensionRoster {
     listed: Vec<User>,
     /// Caller IDs other than the main DID, with the extensions that use them.
     pub(super) dids: BTreeMap<String, Vec<String>>,
-    /// The table's file name. `columns` reports how its columns were mapped and which rows are disabled.
+    /// File name of the imported table. `columns` holds the report lines on column mapping and disabled rows.
     file: String,
     columns: Vec<String>,
 }
@@ -42,9 +42,9 @@ impl<'r> ExtensionRange<'r> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let (prefix, from) = split_trailing_digits(first)?;
         let (other, to) = split_trailing_digits(last)?;
-        let run = Self { prefix, width: from.len(), first: from.parse().ok()?, last: to.parse().ok()? };
-        let is_valid = prefix == other && from.len() == to.len() && run.first <= run.last;
-        is_valid.then_some(run)
+        let parsed = Self { prefix, width: from.len(), first: from.parse().ok()?, last: to.parse().ok()? };
+        let is_valid = prefix == other && from.len() == to.len() && parsed.first <= parsed.last;
+        is_valid.then_some(parsed)
     }
 
     fn contains(self, name: &str) -> bool {
@@ -114,7 +114,8 @@ impl ExtensionRoster {
         Ok(Self { listed, file, columns, ..Self::default() })
     }
 
-    /// Gives every caller ID a DID, as site validation requires, and drops those that cannot be one.
+    /// Registers each outbound caller ID as a DID, as site validation requires. Caller IDs that are not external
+    /// numbers are dropped with a note.
     pub(super) fn assign_dids(&mut self, main: &str) {
         let extensions: BTreeSet<String> = self.listed.iter().map(|user| user.extension.clone()).collect();
         for user in &mut self.listed {
@@ -138,7 +139,7 @@ impl ExtensionRoster {
         }
     }
 
-    /// How the table was read, and what was not carried over.
+    /// Report lines that describe how the table was read and which settings were not imported.
     pub(super) fn report(&self) -> Vec<String> {
         let mut lines = self.columns.clone();
         lines.extend(self.listed.iter().flat_map(|user| user.warnings(&self.file)));
@@ -154,7 +155,7 @@ impl ExtensionRoster {
     }
 
     pub(super) fn contains(&self, number: &str) -> bool {
-        let in_range = |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.contains(number));
+        let in_range = |range: &String| ExtensionRange::parse(range).is_some_and(|parsed| parsed.contains(number));
         self.listed.iter().any(|user| user.extension == number) || self.ranges.iter().any(in_range)
     }
 
@@ -169,8 +170,8 @@ impl ExtensionRoster {
             let users = self.listed.iter().take(count);
             return users.map(|user| (user.extension.clone(), user.name.as_deref().unwrap_or_default())).collect();
         }
-        let runs = self.ranges.iter().filter_map(|range| ExtensionRange::parse(range));
-        let names = runs.flat_map(ExtensionRange::names).take(count);
+        let ranges = self.ranges.iter().filter_map(|range| ExtensionRange::parse(range));
+        let names = ranges.flat_map(ExtensionRange::names).take(count);
         names.map(|extension| (extension, "")).collect()
     }
 
@@ -203,7 +204,7 @@ fn needs_table(user: &User) -> bool {
         || user.emergency_caller_id.is_some()
         || user.record.is_some()
         || user.is_unlisted;
-    // `range` would parse these characters as a range.
+    // In the site file's `range` key, these characters would be parsed as range syntax.
     user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
 }
 
@@ -215,7 +216,8 @@ fn significant_digits(number: &str) -> &str {
 fn is_same_did(number: &str, other: &str) -> bool {
     let extends = |long: &str, short: &str| {
         let code = significant_digits(long).strip_suffix(significant_digits(short));
-        // A number in national format has no country code, and one in E.164 cannot gain another.
+        // A number in national format contains no country code, and an E.164 number already has one, so cannot be
+        // prefixed with another.
         let is_national = long.starts_with('0') && !long.starts_with("00");
         let may_differ = !is_national && !short.starts_with('+') && short.len() > DID_DIGITS;
         code.is_some_and(|code| code.is_empty() || may_differ && code.len() <= 3)

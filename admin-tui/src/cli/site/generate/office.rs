@@ -4,13 +4,13 @@ use super::Plan;
 
 const PARKING_SLOTS: u64 = 8;
 
-/// The first extension.
+/// The reception extension, which is the site's first extension.
 pub(super) fn reception(plan: &Plan) -> String {
     let first = plan.roster.first(1).pop();
     first.map(|(extension, _)| extension).unwrap_or_default()
 }
 
-pub(super) fn text(plan: &Plan) -> String {
+pub(super) fn render(plan: &Plan) -> String {
     let is_taken = |number: u64| {
         let number = number.to_string();
         plan.roster.contains(&number) || plan.roster.dids.contains_key(&number) || plan.number == number
@@ -27,7 +27,7 @@ pub(super) fn text(plan: &Plan) -> String {
         .replace("$slots", &format!("{}-{}", park + 1, park + PARKING_SLOTS))
         .replace("$room", &room(park).to_string())
         .replace("$queue", &plan.queue);
-    // An extension table has its own voicemail settings.
+    // Only inline ranges need mailboxes here; the extension table has its own voicemail settings.
     for range in plan.roster.inline_ranges() {
         text.push_str(&format!("\n[[mailbox]]\nextension = \"{range}\"\n"));
     }

@@ -4,10 +4,11 @@ use std::net::Ipv4Addr;
 
 use crate::error::Failure;
 
-/// Stands for the trunk's password file in a preset.
+/// Placeholder for the trunk's password file in a preset.
 pub(super) const SECRET: &str = "{SECRET}";
 
-/// The usage of each preset, whose upper-case words are the placeholders of its text.
+/// Each preset's command-line syntax and TOML template. The upper-case words in the syntax name the template's
+/// placeholders.
 const PRESETS: [(&str, &str); 6] = [
     ("twilio:NAME", include_str!("presets/twilio.toml")),
     ("telnyx:USER", include_str!("presets/telnyx.toml")),
@@ -17,11 +18,11 @@ const PRESETS: [(&str, &str); 6] = [
     ("e1-gateway:IP", include_str!("presets/e1-gateway.toml")),
 ];
 
-/// The trunk keys for a `--trunk` value; `None` if it names no preset.
-pub(super) fn keys(text: &str) -> Result<Option<String>, Failure> {
+/// Expands a `--trunk` preset into TOML trunk settings; `None` if the value is not a preset.
+pub(super) fn expand(text: &str) -> Result<Option<String>, Failure> {
     let given: Vec<&str> = text.split(':').collect();
     let preset = PRESETS.iter().find(|(usage, _)| usage.split(':').next() == given.first().copied());
-    // A host may be named like a preset.
+    // `HOST:PORT` is not a preset, even if the host has a preset's name.
     let is_host_and_port = matches!(given[..], [_, port] if port.parse::<u16>().is_ok());
     let Some((usage, keys)) = preset.filter(|_| !is_host_and_port) else {
         return Ok(None);

@@ -33,9 +33,9 @@ pub enum Template {
 }
 
 impl Template {
-    pub(super) fn text(self, plan: &Plan) -> String {
+    pub(super) fn render(self, plan: &Plan) -> String {
         let fragment = match self {
-            Self::Office => return office::text(plan),
+            Self::Office => return office::render(plan),
             Self::Support => include_str!("templates/support.toml"),
             Self::Orders => include_str!("templates/orders.toml"),
             Self::Bookings => include_str!("templates/bookings.toml"),

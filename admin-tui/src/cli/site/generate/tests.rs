@@ -1,4 +1,4 @@
-//! Tests of `site new`. The daemon's tests load the documented example.
+//! Tests of `site new`. They keep `docs/small-company.toml` up to date; the daemon's tests check that it loads.
 
 use super::*;
 
@@ -101,7 +101,7 @@ fn imported_extensions_keep_their_passwords() {
 }
 
 #[test]
-fn caller_ids_get_a_did_and_settings_reach_the_table() {
+fn import_creates_dids_for_caller_ids_and_preserves_settings() {
     let dir = tempfile::tempdir().expect("temp dir");
     let table = dir.path().join("users.csv");
     let rows = "Line,OutboundCallerID,VMEnable,VMPIN\n31,030 123450,1,0815\n32,030 123452,0,\n33,hidden,0,\n";
@@ -171,7 +171,7 @@ fn invalid_settings_are_rejected_and_defaults_derived() {
 }
 
 #[test]
-fn invalid_answer_is_prompted_for_again() {
+fn wizard_reprompts_after_invalid_answer() {
     let dir = tempfile::tempdir().expect("temp dir");
     // An empty answer selects the default.
     let answers = [

@@ -9,14 +9,14 @@ const AGENTS: usize = 3;
 
 pub(super) fn render_site(plan: &Plan) -> String {
     let parts = [
-        header(plan),
-        cluster(plan),
-        tenant(plan),
-        extensions(plan),
-        number(plan) + &dids(plan),
-        queue(plan) + &plan.template.map(|template| template.text(plan)).unwrap_or_default(),
-        agents(plan),
-        if is_office(plan) { trunk(plan) } else { hours() + "\n" + &trunk(plan) },
+        render_header(plan),
+        render_cluster(plan),
+        render_tenant(plan),
+        render_extensions(plan),
+        render_main_number(plan) + &render_dids(plan),
+        render_queue(plan) + &plan.template.map(|template| template.render(plan)).unwrap_or_default(),
+        render_agents(plan),
+        if is_office(plan) { render_trunks(plan) } else { render_hours() + "\n" + &render_trunks(plan) },
     ];
     parts.join("\n")
 }
@@ -25,7 +25,7 @@ fn is_office(plan: &Plan) -> bool {
     plan.template == Some(Template::Office)
 }
 
-fn header(plan: &Plan) -> String {
+fn render_header(plan: &Plan) -> String {
     let file = &plan.file;
     format!(
         "\
@@ -48,7 +48,7 @@ fn toml_array(texts: impl Iterator<Item = String>) -> String {
     format!("[{}]", texts.join(", "))
 }
 
-fn cluster(plan: &Plan) -> String {
+fn render_cluster(plan: &Plan) -> String {
     let addressing = &plan.addressing;
     let comment = if addressing.takeover == "address" {
         "\
@@ -66,7 +66,7 @@ fn cluster(plan: &Plan) -> String {
     format!("{comment}[cluster]\nservice_addresses = {addresses}\ntakeover = \"{takeover}\"\n")
 }
 
-fn tenant(plan: &Plan) -> String {
+fn render_tenant(plan: &Plan) -> String {
     let Plan { name, domain, .. } = plan;
     let mut text = format!(
         "\
@@ -99,7 +99,7 @@ domain = \"{domain}\"
     text
 }
 
-fn extensions(plan: &Plan) -> String {
+fn render_extensions(plan: &Plan) -> String {
     let mut text = String::new();
     let ranges = &plan.roster.inline_ranges();
     if plan.roster.has_table() {
@@ -120,7 +120,7 @@ fn extensions(plan: &Plan) -> String {
     text
 }
 
-fn number(plan: &Plan) -> String {
+fn render_main_number(plan: &Plan) -> String {
     let Plan { number, queue, .. } = plan;
     let (target, greeting) = match plan.template {
         Some(_) => ("menu:welcome".to_owned(), ""),
@@ -143,7 +143,7 @@ public = true
     )
 }
 
-fn dids(plan: &Plan) -> String {
+fn render_dids(plan: &Plan) -> String {
     let sections = plan.roster.dids.iter().map(|(number, extensions)| {
         let target = match extensions.as_slice() {
             [only] => format!("extension:{only}"),
@@ -154,7 +154,7 @@ fn dids(plan: &Plan) -> String {
     sections.collect()
 }
 
-fn queue(plan: &Plan) -> String {
+fn render_queue(plan: &Plan) -> String {
     let queue = &plan.queue;
     let first = plan.roster.first(1);
     let first = first.first().map(|(extension, _)| extension);
@@ -175,7 +175,7 @@ sl_formula = \"{formula}\"    # service level: {meaning}
     )
 }
 
-fn agents(plan: &Plan) -> String {
+fn render_agents(plan: &Plan) -> String {
     let queue = &plan.queue;
     let mut text = String::from(
         "\
@@ -192,7 +192,7 @@ fn agents(plan: &Plan) -> String {
     text
 }
 
-fn hours() -> String {
+fn render_hours() -> String {
     "\
 # Business hours. After hours, callers hear a closed announcement.
 # [[hours]]
@@ -206,23 +206,23 @@ fn hours() -> String {
     .to_owned()
 }
 
-fn trunk(plan: &Plan) -> String {
+fn render_trunks(plan: &Plan) -> String {
     let has_trunks = !plan.trunks.is_empty();
     let trunks = if has_trunks { plan.trunks.clone() } else { vec![Carrier::example()] };
-    let noun = match trunks.len() {
+    let commented_out = match trunks.len() {
         1 => "SIP trunk",
         _ => "SIP trunks",
     };
     let comment = if trunks.iter().all(|carrier| carrier.account.is_some()) {
         format!(
             "\
-# The {noun}, with outbound registration. Dial external numbers with the prefix 9, or in full.
+# The {commented_out}, with outbound registration. Dial external numbers with the prefix 9, or in full.
 "
         )
     } else {
         format!(
             "\
-# The {noun}. The carrier must accept calls from the addresses in [cluster]. Dial external
+# The {commented_out}. The carrier must accept calls from the addresses in [cluster]. Dial external
 # numbers with the prefix 9, or in full.
 "
         )
@@ -256,9 +256,9 @@ name = \"{name}\"
     if has_trunks {
         return format!("{comment}{text}");
     }
-    let noun = text.lines().filter(|line| !line.is_empty());
-    let noun: String = noun.map(|line| format!("# {line}\n")).collect();
-    format!("{comment}{noun}")
+    let commented_out = text.lines().filter(|line| !line.is_empty());
+    let commented_out: String = commented_out.map(|line| format!("# {line}\n")).collect();
+    format!("{comment}{commented_out}")
 }
 
 /// A trunk's addressing and authentication keys.

@@ -24,7 +24,7 @@ pub fn audit_text(sql: &str) -> String {
             text.push(' ');
         }
         end = offset + token.len();
-        let is_literal = token.starts_with(QUOTES) && !is_declared(token.trim_matches(QUOTES))
+        let is_literal = token.starts_with(QUOTES) && !is_table_or_column_name(token.trim_matches(QUOTES))
             || token.bytes().filter(u8::is_ascii_digit).count() > AUDITED_DIGITS_MAX
             || !token.bytes().all(|byte| byte.is_ascii_graphic());
         text.push_str(if is_literal { "?" } else { token });
@@ -53,7 +53,7 @@ pub(crate) fn is_aggregate(sql: &str) -> bool {
     })
 }
 
-fn is_declared(name: &str) -> bool {
+fn is_table_or_column_name(name: &str) -> bool {
     views::tables().any(|table| table.name == name || table.position(name).is_some())
 }
 

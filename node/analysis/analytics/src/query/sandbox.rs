@@ -1,8 +1,8 @@
 //! Validates a statement and runs it in this process.
 //!
-//! A statement is first compiled in an empty database that has only the documented tables, all in the `temp` schema.
-//! Whatever compiles there resolves to the viewer's temporary views in the real one. An authorizer alone could not
-//! ensure that: it cannot tell a view from a CTE of the same name.
+//! A statement is first compiled in an empty database that has only the documented tables, all in the `temp` schema. If
+//! it compiles there, its table names can resolve only to the viewer's temporary views in the real database. An
+//! authorizer alone could not ensure that, because it cannot distinguish a view from a CTE of the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use super::{Job, PERIOD_PARAMETERS, QueryError, Rows, functions, lexer, limits, 
 /// Virtual machine instructions between two checks of the deadline.
 const PROGRESS_STEPS: i32 = 10_000;
 
-/// Functions that reach files, pointers or the log.
+/// Functions that give access to files, raw pointers or SQLite's error log.
 const DENIED_FUNCTIONS: [&str; 5] = ["load_extension", "fts3_tokenizer", "fts5", "rtreecheck", "sqlite_log"];
 
 /// The accesses recorded by the authorizer.
@@ -43,7 +43,7 @@ pub fn execute(job: &Job) -> Result<Rows, QueryError> {
         let is_complete: bool = db.query_row("SELECT is_complete FROM _feed", [], |row| row.get(0))?;
         Ok((db, is_complete))
     };
-    let (db, is_complete) = open().map_err(|error| setup_failure(error, job))?;
+    let (db, is_complete) = open().map_err(|error| setup_error(error, job))?;
     Ok(Rows { is_partial: !is_complete, ..execute_on(db, job)? })
 }
 
@@ -53,7 +53,7 @@ pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
     let (views, sets) = views::for_viewer(&job.viewer);
     functions::add_internal(&db, sets, &job.viewer.masking)
         .and_then(|()| restrict(&mut db, job, &views))
-        .map_err(|error| setup_failure(error, job))?;
+        .map_err(|error| setup_error(error, job))?;
     let rows = fetch(&db, job).map_err(|error| match error {
         // SQLite may evaluate an expression before the view's filter, and quote a hidden row's value.
         QueryError::Invalid { .. } if !job.viewer.filters.is_empty() => {
@@ -66,9 +66,9 @@ pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
 
 fn compile(job: &Job) -> Result<Rows, QueryError> {
     lexer::check(&job.sql)?;
-    let mut db = Connection::open_in_memory().map_err(|error| setup_failure(error, job))?;
+    let mut db = Connection::open_in_memory().map_err(|error| setup_error(error, job))?;
     let schema = format!("PRAGMA temp_store = MEMORY; {}", views::empty_views());
-    let accesses = restrict(&mut db, job, &schema).map_err(|error| setup_failure(error, job))?;
+    let accesses = restrict(&mut db, job, &schema).map_err(|error| setup_error(error, job))?;
     let statement = prepare(&db, job);
     let Accesses { reads, denied } = std::mem::take(&mut *accesses.lock());
     let statement = denied.map_or(statement, Err)?;
@@ -85,7 +85,7 @@ fn restrict(db: &mut Connection, job: &Job, views: &str) -> rusqlite::Result<Arc
     db.execute_batch(views)?;
     db.execute_batch("PRAGMA query_only = ON")?;
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
-    // Otherwise a misspelt "column" is a string.
+    // Otherwise SQLite treats a misspelt, double-quoted column name as a string literal.
     db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
     db.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
     db.set_limit(Limit::SQLITE_LIMIT_LENGTH, limits::VALUE_MB << 20)?;
@@ -180,7 +180,7 @@ fn to_json(value: ValueRef<'_>) -> Value {
     }
 }
 
-/// Numbers repeated names, which would overwrite each other in a JSON object.
+/// Appends a counter to duplicate column names, which would otherwise overwrite each other in a JSON object.
 fn unique_names<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let mut used = BTreeSet::new();
     let unique = |name: &str| {
@@ -194,8 +194,8 @@ fn unique_names<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     names.map(unique).collect()
 }
 
-/// An error in our own SQL is not a user error.
-fn setup_failure(error: rusqlite::Error, job: &Job) -> QueryError {
+/// Converts an error from the sandbox's own setup SQL, which must not be reported as a mistake in the user's query.
+fn setup_error(error: rusqlite::Error, job: &Job) -> QueryError {
     match QueryError::from_sqlite(error, job) {
         QueryError::Invalid { what, .. } => QueryError::Unavailable(what),
         other => other,

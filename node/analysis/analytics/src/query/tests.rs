@@ -96,7 +96,7 @@ fn reused_name_sees_only_rows_of_its_ownership_period() {
 }
 
 #[test]
-fn masking_precedes_the_sql_and_keeps_values_distinct() {
+fn masking_applies_before_sql_and_keeps_values_distinct() {
     let masking = Masking { numbers: PrivacyLevel::LastFour, redacts_fields: true, ..Masking::default() };
     let viewer = Viewer { masking, ..Viewer::default() };
     let sql = "SELECT count(*), from_number || 'a', from_number LIKE '+49%', call_data ->> 'pin' FROM calls GROUP BY 2 ORDER BY 1";
@@ -119,7 +119,7 @@ fn percentiles_interpolate_and_ignore_null() {
 }
 
 /// The viewer of queue `y`, or of the client that owns it.
-fn scoped(client: Option<&str>) -> Viewer {
+fn scoped_viewer(client: Option<&str>) -> Viewer {
     let mut filter = RowFilter::default();
     filter.queues.add("y", [0], |_| true);
     if let Some(name) = client {
@@ -133,11 +133,11 @@ fn transferred_call_segments_count_for_their_own_queue() {
     for client in [None, Some("beta")] {
         for table in ["queue_visits", "outcomes"] {
             let sql = format!("SELECT queue, count(*) FROM {table} GROUP BY 1");
-            assert_eq!(rows(&scoped(client), &sql), json!([["y", 2]]), "{table}");
+            assert_eq!(rows(&scoped_viewer(client), &sql), json!([["y", 2]]), "{table}");
         }
     }
     assert_eq!(
-        rows(&scoped(Some("beta")), "SELECT client, customer_id FROM outcomes ORDER BY 2"),
+        rows(&scoped_viewer(Some("beta")), "SELECT client, customer_id FROM outcomes ORDER BY 2"),
         json!([["beta", null], ["beta", "C2"]])
     );
 }
@@ -145,7 +145,7 @@ fn transferred_call_segments_count_for_their_own_queue() {
 #[test]
 fn a_client_sees_no_callback_number_from_a_customer_record() {
     let sql = "SELECT customer_number FROM cases ORDER BY 1";
-    assert_eq!(rows(&scoped(Some("beta")), sql), json!([[null], ["+492"]]));
+    assert_eq!(rows(&scoped_viewer(Some("beta")), sql), json!([[null], ["+492"]]));
 }
 
 #[test]

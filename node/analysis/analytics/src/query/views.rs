@@ -5,7 +5,7 @@ use strowger_model::site::PrivacyLevel;
 use super::{Masking, NameRanges, RowFilter, Viewer};
 use crate::tables::{ALL, Column, Scope, Sensitivity, TableDecl, Type};
 
-/// Later than any id or time, and so within a name's current ownership period.
+/// `i64::MAX` as an SQL literal. It is later than any id or time, so it falls within a name's current ownership period.
 const NOW: &str = "9223372036854775807";
 
 /// The documented tables.
@@ -27,7 +27,7 @@ fn empty_view(table: &'static TableDecl) -> String {
     view(table, |_| "NULL".to_owned(), "WHERE 0")
 }
 
-/// A viewer's views, and the sets that their `_any` and `_all` calls refer to by index.
+/// The SQL that creates a viewer's views, and the name sets that its `_any` and `_all` calls refer to by index.
 pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
     let (mut sql, mut sets) = (String::new(), Sets::default());
     for table in tables() {
@@ -90,43 +90,47 @@ impl Sets {
         let no_queues = NameRanges::default();
         let queues = match (&filter.members, scope) {
             (Some(members), Scope::Contact | Scope::Segment) => {
-                return Some(self.any(members, "t._agents", "t._id"));
+                return Some(self.any_in_scope_condition(members, "t._agents", "t._id"));
             }
             (Some(members), Scope::QueuePart | Scope::Score) => {
-                return Some(self.any(members, "t.agent", "t._id"));
+                return Some(self.any_in_scope_condition(members, "t.agent", "t._id"));
             }
             (None, _) | (_, Scope::Queue) => &filter.queues,
             (Some(_), _) => &no_queues,
         };
         Some(match (scope, &filter.client) {
-            (Scope::Contact, None) => self.any(queues, "t._queues", "t._id"),
-            (Scope::Segment, None) => self.any(queues, "coalesce(t.queue, t._queues)", "t._id"),
-            (Scope::Contact | Scope::Segment, Some(client)) => self.owned(client, queues, "t._routed_queues"),
-            (Scope::QueuePart, Some(client)) => {
-                [self.any(queues, "t.queue", "t._id"), self.owned(client, queues, "t._routed_queues")].join(" OR ")
+            (Scope::Contact, None) => self.any_in_scope_condition(queues, "t._queues", "t._id"),
+            (Scope::Segment, None) => self.any_in_scope_condition(queues, "coalesce(t.queue, t._queues)", "t._id"),
+            (Scope::Contact | Scope::Segment, Some(client)) => {
+                self.client_owns_condition(client, queues, "t._routed_queues")
             }
-            (Scope::QueuePart | Scope::Score, None) => self.any(queues, "t.queue", "t._id"),
-            (Scope::Score, Some(client)) => self.any(client, "t.client", "t._id"),
+            (Scope::QueuePart, Some(client)) => [
+                self.any_in_scope_condition(queues, "t.queue", "t._id"),
+                self.client_owns_condition(client, queues, "t._routed_queues"),
+            ]
+            .join(" OR "),
+            (Scope::QueuePart | Scope::Score, None) => self.any_in_scope_condition(queues, "t.queue", "t._id"),
+            (Scope::Score, Some(client)) => self.any_in_scope_condition(client, "t.client", "t._id"),
             (Scope::Case, None) => {
                 let changed =
                     "(SELECT coalesce(c.closed_at, c.updated_at) FROM main.cases c WHERE c.case_id = t.case_id)";
                 [
-                    self.any(queues, "t.queue", "t._id"),
-                    self.any(&filter.owners, "t.owner", "t._id"),
-                    self.any(&filter.dated_owners, "t.owner", &ms(changed)),
+                    self.any_in_scope_condition(queues, "t.queue", "t._id"),
+                    self.any_in_scope_condition(&filter.owners, "t.owner", "t._id"),
+                    self.any_in_scope_condition(&filter.dated_owners, "t.owner", &ms(changed)),
                 ]
                 .join(" OR ")
             }
-            (Scope::Case, Some(client)) => self.owned(client, queues, "t.queue"),
-            (Scope::Campaign, _) => self.any(&filter.campaigns, "t.campaign", "t._id"),
+            (Scope::Case, Some(client)) => self.client_owns_condition(client, queues, "t.queue"),
+            (Scope::Campaign, _) => self.any_in_scope_condition(&filter.campaigns, "t.campaign", "t._id"),
             (Scope::AgentTime, _) => {
                 let span = format!("{}, {} - 1", ms("t.started_at"), ms("t.ended_at"));
-                self.any(&filter.agents, "t.agent", &span)
+                self.any_in_scope_condition(&filter.agents, "t.agent", &span)
             }
-            (Scope::Agent, _) => self.any(&filter.agents, "t.agent", NOW),
-            (Scope::Queue, _) => self.any(queues, "t.queue", NOW),
+            (Scope::Agent, _) => self.any_in_scope_condition(&filter.agents, "t.agent", NOW),
+            (Scope::Queue, _) => self.any_in_scope_condition(queues, "t.queue", NOW),
             (Scope::Customer, Some(client)) => {
-                format!("t.client IS NULL OR {}", self.any(client, "t.client", NOW))
+                format!("t.client IS NULL OR {}", self.any_in_scope_condition(client, "t.client", NOW))
             }
             // These rows belong to no queue. `Viewer` hides them from a scoped login.
             (Scope::Customer, None) | (Scope::Unscoped, _) => return None,
@@ -140,7 +144,7 @@ impl Sets {
         };
         let is_visible = match (scope, column.name) {
             // A client's agent may once have been temporarily assigned to another client's queue.
-            (Scope::AgentTime, "queue") => self.any(&filter.queues, "t.queue", NOW),
+            (Scope::AgentTime, "queue") => self.any_in_scope_condition(&filter.queues, "t.queue", NOW),
             // A client does not see the customer's record.
             (Scope::Case, "customer_number") => "t._has_own_number".to_owned(),
             // A shared contact may be billed to another client, and have that client's campaign and customer.
@@ -148,18 +152,22 @@ impl Sets {
                 return format!("'{}'", client.first_name().replace('\'', "''"));
             }
             (Scope::QueuePart, name) if name == "campaign" || column.sensitivity != Sensitivity::Plain => {
-                self.owned(client, &filter.queues, "t._routed_queues")
+                self.client_owns_condition(client, &filter.queues, "t._routed_queues")
             }
             _ => return value,
         };
         format!("iif({is_visible}, {value}, NULL)")
     }
 
-    fn owned(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {
-        format!("{} AND _all({}, {column}, t._id)", self.any(client, "t.client", "t._id"), self.add(queues))
+    fn client_owns_condition(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {
+        format!(
+            "{} AND _all({}, {column}, t._id)",
+            self.any_in_scope_condition(client, "t.client", "t._id"),
+            self.add(queues)
+        )
     }
 
-    fn any(&mut self, set: &NameRanges, names: &str, at: &str) -> String {
+    fn any_in_scope_condition(&mut self, set: &NameRanges, names: &str, at: &str) -> String {
         format!("_any({}, {names}, {at})", self.add(set))
     }
 

@@ -1,4 +1,5 @@
-//! A view of the store for access requests and erasures, in which table scans skip other people's rows.
+//! A view of the store for subject access requests and erasures, in which table scans skip rows that are unrelated to
+//! the data subject.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,23 +16,24 @@ use strowger_state::tables::calls::CDR;
 
 use super::event_filter::EventFilter;
 use super::lookup::SearchIndex;
-use super::subjects::{self, TABLES, audit_words, call_link, link};
+use super::subjects::{self, TABLES, audit_words, call_link, parent_link};
 use super::terms::{Field, Query};
 
-/// Parents per lookup. FTS5 compares all operands of an OR for each result.
+/// Maximum parent links per index lookup, since FTS5 compares all operands of an OR for each result.
 const LINKS_PER_LOOKUP: usize = 100;
 
 type Candidates = BTreeMap<Table, BTreeSet<Vec<u8>>>;
 
-/// A scan of a whole table returns every row that belongs to the person or mentions them, and few others. All other
-/// reads are unchanged, and so are scans of indexed tables if the index is unavailable.
+/// Wraps the store so that a full-table scan returns every row that belongs to the person or mentions them, and few
+/// others. Other reads pass through unchanged, as do scans of indexed tables while the index is unavailable.
 pub struct SubjectRows<'a> {
     rows: &'a dyn RowsRead,
     index: SearchIndex<'a>,
     tenant: &'a TenantId,
     person: &'a DataSubject,
     direct: OnceCell<Option<Candidates>>,
-    /// Costs a read of every direct candidate, which most steps of an erasure do not need.
+    /// The direct candidates and their child rows. Computed separately because it reads every direct candidate, and
+    /// most steps of an erasure do not need it.
     with_children: OnceCell<Option<Candidates>>,
 }
 
@@ -67,7 +69,7 @@ impl<'a> SubjectRows<'a> {
         let mut found = Candidates::new();
         for table in TABLES.iter().map(|table| table.table) {
             let query = if table == Table::Audit { &audited } else { &identity };
-            // A name may consist of punctuation.
+            // A name that consists only of punctuation has no index terms, so that table must be scanned instead.
             if *query != Query::Everything {
                 found.insert(table, self.index.keys(table, query, usize::MAX)?.into_iter().collect());
             }
@@ -84,7 +86,7 @@ impl<'a> SubjectRows<'a> {
     fn find_children(&self, direct: &Candidates) -> Option<Candidates> {
         let mut found = direct.clone();
         let mut links: Vec<_> =
-            self.person.ids().map(|id| link(Table::Customer, &keys::customer(self.tenant, id))).collect();
+            self.person.ids().map(|id| parent_link(Table::Customer, &keys::customer(self.tenant, id))).collect();
         for (table, keys) in direct {
             links.extend(keys.iter().filter_map(|key| self.link_to(*table, key)));
         }
@@ -105,8 +107,10 @@ impl<'a> SubjectRows<'a> {
     fn link_to(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         Some(match table {
             Table::Cdr => call_link(CDR.read(self.rows, key)?.call),
-            Table::Conversation => link(Table::ClosedConversation, &Vec::from_iter(key.iter().map(|byte| !byte))),
-            _ => link(table, key),
+            Table::Conversation => {
+                parent_link(Table::ClosedConversation, &Vec::from_iter(key.iter().map(|byte| !byte)))
+            }
+            _ => parent_link(table, key),
         })
     }
 }

@@ -23,7 +23,8 @@ use strowger_state::tables::{self, Context, Declaration, Erasure, Key, Subject, 
 
 use super::terms::{Document, Field};
 
-/// The tables whose custom erasure [`add_custom`] covers. Other such tables are scanned.
+/// The tables with a custom erasure whose inputs [`add_custom`] indexes. Other tables with a custom erasure are not
+/// indexed, and are scanned in full.
 const CUSTOM: [Table; 9] = [
     Table::ConversationMessage,
     Table::ConversationDraft,
@@ -41,9 +42,9 @@ type Describe = dyn Fn(&dyn RowsRead, &[u8], &[u8]) -> Document + Send + Sync;
 /// A table that is indexed by data subject.
 pub(super) struct SubjectTable {
     pub table: Table,
-    /// Its rows can belong to a person through another row.
+    /// True if its rows can inherit their data subject from a parent row.
     pub inherits: bool,
-    /// The document of a key and value.
+    /// Builds the index document for a row's key and value.
     pub describe: Box<Describe>,
 }
 
@@ -67,7 +68,8 @@ impl Visitor for Collector {
         };
         let table = declared.table;
         let is_opaque = matches!(erasure, Erasure::Custom(_) | Erasure::Edit(_)) && !CUSTOM.contains(&table);
-        // Tables in memory are small, but an open conversation has children on disk.
+        // In-memory tables are small enough to scan. Open conversations are indexed anyway, because their child rows
+        // are on disk.
         if is_opaque || matches!(declared.key, Key::Memory(_)) && table != Table::Conversation {
             return;
         }
@@ -87,7 +89,7 @@ fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
 ) -> Document {
     match declared.decode(key, value) {
         Some(row) => describe_row(declared, rows, key, value, &row),
-        None => mentions(value),
+        None => mentioned_numbers_document(value),
     }
 }
 
@@ -99,10 +101,11 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
     value: &[u8],
     row: &R,
 ) -> Document {
-    let mut document = mentions(value);
+    let mut document = mentioned_numbers_document(value);
     let context = Context {
         site: &NO_SITE,
-        // Without other rows, a parent never changes: a call counts as live, a conversation as closed, a customer as unmerged.
+        // Hide all other rows so that the computed parent never changes: a call always counts as live, a conversation
+        // as closed, and a customer as unmerged.
         rows: &NoRows,
         key,
     };
@@ -112,7 +115,7 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
         document.add_all(Field::Address, identity.emails.iter().map(|address| address.to_lowercase()));
         identity.numbers.iter().for_each(|number| document.add_number(number));
     } else if let Some((table, key)) = declared.parent_of(&context, row) {
-        document.add(Field::Parent, link(table, &key));
+        document.add(Field::Parent, parent_link(table, &key));
     }
     if matches!(declared.table, Table::ConversationMessage | Table::ConversationDraft) {
         rewrite_strings(value, |_, text| {
@@ -125,8 +128,8 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
     document
 }
 
-/// Every number that an erasure would consider redacting.
-fn mentions(value: &[u8]) -> Document {
+/// A document with every phone number in the row's strings that an erasure would consider redacting.
+fn mentioned_numbers_document(value: &[u8]) -> Document {
     let document = RefCell::new(Document::default());
     rewrite_strings(value, |_, text| {
         text.bytes().filter(u8::is_ascii_digit).nth(DIGITS_MIN - 2)?;
@@ -165,7 +168,7 @@ fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
     }
 }
 
-/// These rows share one document for erasure and full-text search.
+/// Adds search terms for the row types that use a single document for both erasure and full-text search.
 fn add_searchable(document: &mut Document, row: &dyn Any) {
     if let Some(row) = row.downcast_ref::<CdrRow>() {
         document.add_call(row);
@@ -186,15 +189,15 @@ pub(super) fn audit_words(text: &str) -> impl Iterator<Item = String> {
 }
 
 /// The value of [`Field::Parent`] in a row's children.
-pub(super) fn link(table: Table, key: &[u8]) -> Vec<u8> {
-    // These keys start with the tenant, which only the site knows.
+pub(super) fn parent_link(table: Table, key: &[u8]) -> Vec<u8> {
+    // Strip the tenant prefix from these keys, since documents are built without the site that names the tenant.
     let has_tenant = matches!(table, Table::Customer | Table::Record | Table::Case);
     let start = key.iter().position(|byte| has_tenant && *byte == 0);
     [&[table as u8], &key[start.unwrap_or(0)..]].concat()
 }
 
 pub(super) fn call_link(call: CallId) -> Vec<u8> {
-    link(Table::Call, &call.0.to_be_bytes())
+    parent_link(Table::Call, &call.0.to_be_bytes())
 }
 
 /// Documents must not depend on the site, which can change.

@@ -1,4 +1,5 @@
-//! Statistics of digital channels. They are never added to those of calls, whose thresholds differ by orders of magnitude.
+//! Statistics of digital channels. They are kept separate from call statistics, because the service level thresholds
+//! differ by orders of magnitude.
 
 use std::collections::BTreeSet;
 
@@ -20,11 +21,11 @@ use super::{
 use crate::statistics::visibility::Visibility;
 
 /// The queue or agent in a name such as `chat:sales`.
-pub fn owner(name: &str) -> &str {
+pub fn queue_or_agent_name(name: &str) -> &str {
     name.split_once(':').map_or("", |(_, owner)| owner)
 }
 
-/// The sum of an agent's channels.
+/// A statistics source that sums all of an agent's digital channels.
 pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSource {
     let mut source = super::source_of_agent(state, agent, now);
     let subjects = Medium::ALL.map(|medium| Subject::ChannelAgent(medium, agent.id.clone()));
@@ -54,14 +55,15 @@ pub(super) fn groups(state: &State, grouping: StatsGrouping) -> Vec<Group> {
             _ => return None,
         };
         let name = format!("{}:{owner}", medium.as_str());
-        let rule = rule(state.site(&tenant)?, medium, queue);
+        let rule = service_level_rule(state.site(&tenant)?, medium, queue);
         Some(Group::single(&tenant, &name, rule, subject))
     });
     groups.collect()
 }
 
-/// The queue's formula with its accounts' threshold. A queue without an account gets transfers from all of them.
-fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> ServiceLevelRule {
+/// The service level rule of a channel: the queue's formula, and the threshold of the queue's accounts. A queue without
+/// its own account uses all accounts of the channel, since any of them can transfer to it.
+fn service_level_rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> ServiceLevelRule {
     let accounts = || site.accounts.iter().filter(|(id, _)| id.medium() == medium).map(|(_, spec)| spec);
     let has_own = accounts().any(|spec| Some(&spec.queue) == queue);
     let mut targets = accounts().filter(|spec| !has_own || Some(&spec.queue) == queue).map(|spec| spec.sl_ms);
@@ -75,7 +77,7 @@ fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> ServiceLevelR
     }
 }
 
-/// When each waiting conversation entered the queue, and how it counts.
+/// Each waiting conversation's queue entry time, and its contribution to the waiting counts.
 pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, WaitingCounts)> {
     let [(Subject::ChannelQueue(medium, queue), _)] = group.parts.as_slice() else {
         return Vec::new();
@@ -117,7 +119,7 @@ pub(super) fn add_channel_stats(stats: &mut CallStats, group: &Group, counters: 
     stats.resolved_permille = None;
 }
 
-/// A dashboard row whose intervals are still to be read, outside the state's lock.
+/// A snapshot for one dashboard row. Its intervals are read later, after the state lock is released.
 pub struct DashboardSource {
     source: StatsSource,
     goal_permille: u64,
@@ -132,7 +134,7 @@ pub fn dashboard_sources(
 ) -> Vec<DashboardSource> {
     let groups = groups(state, StatsGrouping::Channel).into_iter().filter(|group| is_visible(&group.name));
     let sources = groups.filter_map(|group| {
-        let spec = state.site(&group.tenant)?.queues.get(&QueueName::from(owner(&group.name)))?;
+        let spec = state.site(&group.tenant)?.queues.get(&QueueName::from(queue_or_agent_name(&group.name)))?;
         let zone = tenant_zone(state, &group.tenant);
         let source = source(state, StatsGrouping::Channel, group, zone, now, reader);
         Some(DashboardSource { source, goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10 })
@@ -183,7 +185,7 @@ impl DashboardSource {
     }
 }
 
-/// Scans a calendar-bounded range, so the query limit does not apply.
+/// Like [`scan`], without the query limit. Callers pass only short ranges, such as a day or a month.
 pub(super) fn for_each_row<T: serde::de::DeserializeOwned>(
     rows: &dyn RowsRead,
     key: (Table, &TenantId, &Subject),

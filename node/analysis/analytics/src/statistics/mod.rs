@@ -1,7 +1,7 @@
 //! Aggregates queue and agent statistics, live and by interval, for the console, CLI, metrics and reports.
 //!
-//! Queue and agent counters are stored; team and tenant totals are computed here. Hours, days and months are sums of
-//! 15-minute intervals in the tenant's time zone, which the log does not know.
+//! Queue and agent counters are stored; team and tenant totals are computed here. Counters are stored in 15-minute
+//! intervals that are independent of time zone, and summed here into hours, days and months in the tenant's time zone.
 
 pub mod billing;
 pub mod channels;
@@ -95,8 +95,8 @@ impl Group {
         Self::single(tenant, agent.as_str(), rule, Subject::Agent(agent.clone()))
     }
 
-    /// The per-client counters that a subject is restricted to: the reader's, or else those of the client this group
-    /// represents.
+    /// The per-client counters to read for a subject, if any. The reader's restriction takes precedence; otherwise a
+    /// client's group uses that client's counters.
     fn client_counters(&self, state: &State, subject: &Subject, reader: &dyn Visibility) -> Option<PerClientCounters> {
         reader.client_counters(subject).or_else(|| {
             let (Subject::Client(client), _) = self.parts.last()? else {
@@ -140,13 +140,13 @@ fn queues(state: &State) -> Vec<Group> {
 
 /// Configured agents, plus any others with stored statistics.
 fn agent_keys(state: &State) -> std::collections::BTreeSet<(TenantId, AgentId)> {
-    let counted = state.stats.keys().filter_map(|(tenant, subject)| {
+    let with_stats = state.stats.keys().filter_map(|(tenant, subject)| {
         let Subject::Agent(agent) = subject else {
             return None;
         };
         Some((tenant.clone(), agent.clone()))
     });
-    state.agents.keys().cloned().chain(counted).collect()
+    state.agents.keys().cloned().chain(with_stats).collect()
 }
 
 fn agents(state: &State) -> Vec<Group> {
@@ -174,8 +174,8 @@ fn teams(state: &State) -> Vec<Group> {
     teams.into_iter().map(group).collect()
 }
 
-/// A client's calls are those of its current and former queues while it owned them. Its agents may serve other clients
-/// too.
+/// One group per client. It covers the client's current and former queues for the periods in which it owned them.
+/// Agents are not used, since they may serve other clients too.
 fn clients(state: &State) -> Vec<Group> {
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {
@@ -225,7 +225,8 @@ fn ivr_entries(state: &State) -> Vec<Group> {
     groups.collect()
 }
 
-/// Inbound calls are counted by queues and IVR; agents add their working times and outbound calls.
+/// One group per tenant. Inbound calls come from the queue and IVR counters; agents contribute their working time and
+/// outbound calls.
 fn tenants(state: &State) -> Vec<Group> {
     let mut tenants: BTreeMap<TenantId, Vec<(Subject, bool)>> = BTreeMap::new();
     for tenant in state.sites.keys() {
@@ -282,7 +283,7 @@ pub fn live_for(state: &State, grouping: StatsGrouping, now: TimeMs, reader: &dy
             let (counters, waiting) = sum(state, &group, now, reader);
             let mut stats = to_call_stats(&counters, waiting, group.rule);
             grouping.as_str().clone_into(&mut stats.subject);
-            // A tier counts waits, but no handling time.
+            // Tier statistics record wait times, but no handling time.
             stats.aht_ms.take_if(|_| grouping == StatsGrouping::Tier);
             stats.tenant = group.tenant.to_string();
             stats.queue = (grouping == StatsGrouping::Queue).then(|| group.name.clone());
@@ -734,7 +735,7 @@ fn cached_bounds(interval: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) ->
     let last = std::cell::Cell::new((TimeMs(0), TimeMs(0)));
     move |at| {
         let (from, to) = last.get();
-        // Hours overlap where daylight saving time shifts by 30 minutes.
+        // Never cache hour bounds: they overlap where daylight saving time shifts by 30 minutes.
         if interval == StatsInterval::Hour || !(from..to).contains(&at) {
             last.set(period_bounds(at, interval, zone));
         }

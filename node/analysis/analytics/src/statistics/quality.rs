@@ -68,7 +68,7 @@ pub fn with_scores(
         for source in &mut sources {
             if selection.of == StatsGrouping::Tenant
                 || source.group.parts.iter().any(|(subject, _)| {
-                    counts_for(&score, subject)
+                    score_belongs_to(&score, subject)
                         && source.client_counters.get(subject).is_none_or(|per_client| {
                             per_client.owner_index
                                 == Some(per_client.owners.owner_index_at(scored_contact(rows, &score)))
@@ -84,7 +84,7 @@ pub fn with_scores(
     sources
 }
 
-fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
+fn score_belongs_to(score: &ScoreRow, subject: &Subject) -> bool {
     match subject {
         Subject::Queue(queue) => score.queue.as_ref() == Some(queue),
         Subject::Agent(agent) => score.agent == *agent,

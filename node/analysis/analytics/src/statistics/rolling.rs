@@ -71,7 +71,7 @@ impl RollingStats {
     /// Combined statistics for these queues of one tenant. `None` if a baseline is unknown or `queues` is empty.
     /// `active_calls` are excluded from the average handle time: they already count as answered, but their duration is
     /// added only when they end.
-    pub fn service(
+    pub fn service_stats(
         &self,
         state: &State,
         queues: &[TenantQueue],
@@ -116,7 +116,8 @@ impl RollingStats {
 
     /// The trend chart of a queue.
     pub fn trend(&self, queue: &TenantQueue, now: TimeMs, reader: &dyn Visibility) -> DashboardTrend {
-        // The chart covers half an hour, and each of its service levels the half hour before that point.
+        // Hide the chart if hidden data falls within the last hour: it spans 30 minutes, and each point's service level
+        // covers the 30 minutes before that.
         let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
         if hidden.is_some_and(|hidden| hidden.ends_after(now.before(4 * STATS_INTERVAL_MS))) {
             return DashboardTrend::default();
@@ -227,7 +228,7 @@ mod tests {
         for (started, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let started = started.map(|minutes| TimeMs(minutes * MINUTE_MS));
             let active_calls = ActiveCallStarts::from([(queue(), started.into_iter().collect())]);
-            let service = rolling.service(
+            let service = rolling.service_stats(
                 &state,
                 &[queue()],
                 Span::HalfHour,

@@ -1,4 +1,4 @@
-//! Measures targets by day, for the daily check, the API and reports alike.
+//! Evaluates performance targets by day. The daily check, the API and reports all use this module.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,12 +31,13 @@ pub struct TargetMeasurement {
     pub counters: StatsCounters,
 }
 
-/// Reads each queue's days once, however many windows and targets cover them.
+/// Evaluates targets. It caches each queue's daily counters, so that overlapping windows and targets read them only
+/// once.
 pub struct TargetMeter {
     pub site: Arc<Site>,
     pub zone: TimeZone,
     now: TimeMs,
-    /// Including removed queues.
+    /// All queues with statistics, including removed ones.
     queues: Vec<QueueName>,
     hidden: BTreeMap<QueueName, HiddenStatistics>,
     days: BTreeMap<(QueueName, TimeMs), StatsCounters>,
@@ -67,7 +68,7 @@ impl TargetMeter {
         self
     }
 
-    /// The result for each day of a period that has begun, oldest first.
+    /// The result for each day of a period, oldest first. Future days are omitted.
     pub fn daily(&mut self, rows: &dyn RowsRead, goal: &Goal, (mut at, to): Span) -> Vec<TargetMeasurement> {
         let mut all = Vec::new();
         while at < to && at <= self.now {
@@ -87,7 +88,7 @@ impl TargetMeter {
             for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
                 let cached = self.days.entry((queue.clone(), day.0));
                 let counters = cached.or_insert_with(|| read_day(rows, &self.site, queue, day, self.hidden.get(queue)));
-                // Callers who are still waiting have missed nothing yet.
+                // Today, exclude callers who are still waiting, since they have not missed the target yet.
                 let offered = if day.1 > self.now { counters.departures() } else { counters.entered };
                 sample = sample.plus(goal.metric.sample(counters, self.site.sl_formula(queue), offered));
                 stats.add(counters);
@@ -95,7 +96,7 @@ impl TargetMeter {
             from = day.0;
         }
         let (measured, misses) = match goal.metric {
-            Metric::Quality => quality(rows, goal, (from, to), &self.hidden),
+            Metric::Quality => measure_quality(rows, goal, (from, to), &self.hidden),
             metric => (metric.measure(sample), sample.misses),
         };
         let day = format_time(at, &self.zone, "%Y-%m-%d");
@@ -121,7 +122,7 @@ fn read_day(
     sum
 }
 
-fn quality(
+fn measure_quality(
     rows: &dyn RowsRead,
     goal: &Goal,
     (from, to): Span,

@@ -1,4 +1,5 @@
-//! The error over 28 days on synthetic series, relative to the four-week mean's. `SEEDS` sets the series per kind.
+//! Accuracy tests: the model's 28-day forecast error on synthetic series, relative to the error of the four-week mean.
+//! The `SEEDS` environment variable sets the number of series per scenario.
 
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -35,7 +36,7 @@ impl Slot {
         self.office() * if applies { factor } else { 1.0 }
     }
 
-    fn since<T>(self, days: i64, old: T, new: T) -> T {
+    fn switch_days_ago<T>(self, days: i64, old: T, new: T) -> T {
         if self.day >= -days { new } else { old }
     }
 
@@ -68,7 +69,7 @@ impl Random {
 
 type Mean = fn(Slot) -> f64;
 
-/// Poisson counts with 5 % daily noise, and the origin.
+/// Generates a series of Poisson counts with 5 % daily noise. Returns it with the forecast origin.
 fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
     let origin = add_days(date(2025, 12, 1), 151 * i64::from(seed) % 365);
     let (mut random, mut calls) = (Random(seed.into()), BTreeMap::new());
@@ -82,7 +83,7 @@ fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
     (Series::new(30, calls), origin)
 }
 
-fn ratio(mean: Mean, weeks: i64) -> f64 {
+fn error_ratio_to_baseline(mean: Mean, weeks: i64) -> f64 {
     let seeds = std::env::var("SEEDS").map_or(2, |text| text.parse().expect("SEEDS is a number"));
     let (mut error, mut baseline_error) = (0.0, 0.0);
     for seed in 0..seeds {
@@ -104,7 +105,7 @@ fn ratio(mean: Mean, weeks: i64) -> f64 {
 fn assert_ratios(limit: f64, weeks: i64, kinds: &[(&str, Mean)]) {
     let mut missed = Vec::new();
     for (name, mean) in kinds {
-        let ratio = ratio(*mean, weeks);
+        let ratio = error_ratio_to_baseline(*mean, weeks);
         println!("| {name} | {ratio:.2} |");
         if !(0.0..=limit).contains(&ratio) {
             missed.push(name);
@@ -119,13 +120,13 @@ fn forecast_adapts_to_new_opening_hours() {
         1.05,
         26,
         &[
-            ("evenings open for four weeks", |slot| slot.open(5, slot.since(28, 18.0, 21.0))),
-            ("evenings open for a week", |slot| slot.open(5, slot.since(7, 18.0, 21.0))),
-            ("evenings open, small queue", |slot| slot.open(5, slot.since(28, 18.0, 21.0)) / 20.0),
-            ("evenings closed for four weeks", |slot| slot.open(5, slot.since(28, 21.0, 18.0))),
-            ("evenings closed, stray calls", |slot| 2.0 + slot.open(5, slot.since(24, 21.0, 18.0))),
-            ("Saturdays open for three weeks", |slot| slot.open(slot.since(21, 5, 6), 18.0)),
-            ("Saturdays closed for two weeks", |slot| slot.open(slot.since(14, 6, 5), 18.0)),
+            ("evenings open for four weeks", |slot| slot.open(5, slot.switch_days_ago(28, 18.0, 21.0))),
+            ("evenings open for a week", |slot| slot.open(5, slot.switch_days_ago(7, 18.0, 21.0))),
+            ("evenings open, small queue", |slot| slot.open(5, slot.switch_days_ago(28, 18.0, 21.0)) / 20.0),
+            ("evenings closed for four weeks", |slot| slot.open(5, slot.switch_days_ago(28, 21.0, 18.0))),
+            ("evenings closed, stray calls", |slot| 2.0 + slot.open(5, slot.switch_days_ago(24, 21.0, 18.0))),
+            ("Saturdays open for three weeks", |slot| slot.open(slot.switch_days_ago(21, 5, 6), 18.0)),
+            ("Saturdays closed for two weeks", |slot| slot.open(slot.switch_days_ago(14, 6, 5), 18.0)),
             ("busier afternoons", |slot| slot.scaled(1.5, slot.day >= -28 && slot.hour >= 14.0)),
             ("busier Fridays", |slot| slot.scaled(1.5, slot.day >= -35 && weekday(slot.date) == 4)),
         ],

@@ -7,16 +7,18 @@ use jiff::civil::Date;
 use super::history::{GAP_CALLS, RawDay};
 use super::{Holidays, median, weekday};
 
-/// Below this fraction of the volume while open, an interval is closed. Some callers always try out of hours.
+/// An interval counts as closed below this fraction of business-hours volume. The threshold is above zero because some
+/// callers always try out of hours.
 const CLOSED_RATIO: f64 = 0.15;
-/// A span with a smaller fraction of its day's calls is noise.
+/// A span of intervals with less than this fraction of the day's calls is ignored as noise.
 const SPAN_RATIO: f64 = 0.015;
-/// A change needs three weeks of evidence, since holidays can shorten a weekday twice in a row. Two weeks suffice if it
-/// shows on two weekdays, and one week if on four.
+/// A change of hours needs three weeks of evidence, since holidays can shorten a weekday twice in a row. `FEWER_WEEKS`
+/// lists the exceptions: one week suffices if four weekdays show the change, and two weeks if two do.
 const WEEKS: usize = 3;
 const FEWER_WEEKS: [(usize, usize); 2] = [(1, 4), (2, 2)];
 
-/// Returns the last day before the opening hours changed.
+/// Rewrites the days in `raw` that had different opening hours. Returns the last day before the hours changed, if they
+/// did.
 pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
     let weekdays: [Vec<usize>; 7] = std::array::from_fn(|index| open_days(raw, holidays, index));
     let is_widespread = |(weeks, min): &(usize, usize)| {
@@ -24,11 +26,11 @@ pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
         for days in weekdays.iter().filter(|days| days.len() > weeks + 1) {
             let latest: Vec<Vec<f64>> = days[..*weeks].iter().map(|day| calls(&raw[*day])).collect();
             let newer: Vec<f64> = (0..counts.len()).map(|slot| latest.iter().map(|day| day[slot]).sum()).collect();
-            if changes(&calls(&raw[days[weeks + 1]]), &newer, &latest).is_empty() {
+            if restated_intervals(&calls(&raw[days[weeks + 1]]), &newer, &latest).is_empty() {
                 continue;
             }
             let old = calls(&raw[days[*weeks]]);
-            for (slot, value) in changes(&old, &newer, &latest) {
+            for (slot, value) in restated_intervals(&old, &newer, &latest) {
                 counts[slot] += usize::from((value - old[slot]).abs() >= 1.0);
             }
         }
@@ -59,7 +61,7 @@ fn restate_weekday(raw: &mut [RawDay], days: &[usize], weeks: usize) -> Option<D
     let mut newer = vec![0.0; latest.first()?.len()];
     let mut last_old_day = None;
     for (week, index) in days.iter().enumerate() {
-        let changes_of = |index: &usize| changes(&calls(&raw[*index]), &newer, &latest);
+        let changes_of = |index: &usize| restated_intervals(&calls(&raw[*index]), &newer, &latest);
         // A single short day was a holiday or an outage.
         let had_other_hours =
             || days.len() > week + 1 && days[week..].iter().take(WEEKS).all(|index| !changes_of(index).is_empty());
@@ -76,9 +78,9 @@ fn restate_weekday(raw: &mut [RawDay], days: &[usize], weeks: usize) -> Option<D
     last_old_day
 }
 
-/// New values for the intervals of an `old` day that have opened or closed on each of the `latest` days. They follow the
-/// shape of `newer`.
-fn changes(old: &[f64], newer: &[f64], latest: &[Vec<f64>]) -> Vec<(usize, f64)> {
+/// Replacement values for the intervals of an `old` day whose open or closed state differs in the `latest` days. The
+/// values follow the shape of `newer`, scaled to the old day's volume.
+fn restated_intervals(old: &[f64], newer: &[f64], latest: &[Vec<f64>]) -> Vec<(usize, f64)> {
     let busy = |day: &[f64]| CLOSED_RATIO * day.iter().copied().fold(0.0, f64::max);
     let (old_busy, newer_busy) = (busy(old), busy(newer));
     let shared = old.iter().zip(newer).filter(|(old, new)| **old > old_busy && **new > newer_busy);

@@ -1,6 +1,7 @@
 //! Intraday profiles: each interval's fraction of a weekday's calls.
 //!
-//! The fine structure is pooled over weekdays of a similar shape; each keeps its own smoothed deviation from that.
+//! Weekdays with a similar shape are pooled to estimate the fine detail. Each weekday then applies its own smoothed
+//! deviation from the pooled profile.
 
 use super::history::{Day, History, YEAR_DAYS};
 use super::volume::Volume;
@@ -9,9 +10,9 @@ use super::{decay, gaussian, median, robust_deviation, weekday, weighted_mean};
 const HALF_LIFE_DAYS: f64 = 42.0;
 /// Fractions are winsorised at this many standard deviations from their median.
 const CLIP: f64 = 1.5;
-/// The kernel width within a day.
-const SMOOTHING_MIN: f64 = 20.0;
-/// The kernel width between profiles, as their L1 distance.
+/// The width of the smoothing kernel within a day, in minutes.
+const SMOOTHING_MINUTES: f64 = 20.0;
+/// The width of the kernel that weights other weekdays by similarity, as an L1 distance between profiles.
 const SIMILARITY: f64 = 0.14;
 /// The prior weight of the pooled profile: in days, and in calls for small queues.
 const PRIOR_DAYS: f64 = 0.5;
@@ -30,9 +31,9 @@ struct Observed {
     daily_calls: f64,
 }
 
-/// The profiles from Monday on. Each sums to 1, or to 0 if the weekday has no calls.
+/// Fits a profile for each weekday, Monday first. Each sums to 1, or to 0 if the weekday has no calls.
 pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 7] {
-    let age_max = shape_age(history, interval_min).unwrap_or(YEAR_DAYS);
+    let age_max = days_since_shape_change(history, interval_min).unwrap_or(YEAR_DAYS);
     let all: [Observed; 7] = std::array::from_fn(|index| observe(history, volume, index, interval_min, age_max));
     all.each_ref().map(|observed| {
         if observed.days <= 0.0 {
@@ -61,7 +62,7 @@ pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 
 }
 
 /// Days since the intraday shape last changed, if it did.
-fn shape_age(history: &History, interval_min: u16) -> Option<f64> {
+fn days_since_shape_change(history: &History, interval_min: u16) -> Option<f64> {
     let shape = |week: &[Day]| {
         let days: Vec<&Day> = week.iter().filter(|day| history.is_normal(day)).collect();
         let sums = (0..days.first()?.calls.len()).map(|slot| days.iter().map(|day| day.calls[slot]).sum());
@@ -93,8 +94,8 @@ fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16, 
         let recent = || fractions().rev().take(12);
         let centre = median(recent()).unwrap_or(0.0);
         let poisson = (centre * daily_calls + 1.0).sqrt() / daily_calls;
-        let radius = CLIP * robust_deviation(recent().map(|fraction| fraction - centre)).max(poisson);
-        let clipped = fractions().map(|fraction| fraction.clamp(centre - radius, centre + radius));
+        let radius = CLIP * robust_deviation(recent().map(|value| value - centre)).max(poisson);
+        let clipped = fractions().map(|value| value.clamp(centre - radius, centre + radius));
         weighted_mean(weights.iter().copied().zip(clipped), 0.0)
     };
     let slots = history.days.first().map_or(0, |day| day.calls.len());
@@ -103,7 +104,7 @@ fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16, 
 }
 
 fn smooth(fractions: &[f64], interval_min: u16) -> Vec<f64> {
-    let width = SMOOTHING_MIN / f64::from(interval_min);
+    let width = SMOOTHING_MINUTES / f64::from(interval_min);
     let radius = (4.0 * width) as usize;
     let around = |slot: usize| {
         let near = slot.saturating_sub(radius)..fractions.len().min(slot + radius + 1);

@@ -37,7 +37,7 @@ impl<'r> Engine<'r> {
         for id in dropped {
             if self.live.get_mut(&id).is_some_and(|call| !std::mem::replace(&mut call.is_counted, true)) {
                 self.run.count(Outcome::Dropped);
-                self.run.lost[totals::interval(&self.rehearsal.intervals, self.now)] += 1;
+                self.run.lost[totals::interval_index(&self.rehearsal.intervals, self.now)] += 1;
             }
             self.hang_up(id);
         }

@@ -69,14 +69,15 @@ impl Phase {
 pub struct LiveCall<'r> {
     pub party: Party<'r>,
     is_transferred: bool,
-    /// Its outcome is counted, or it is a callback or redial and so not an input call.
+    /// True once its outcome has been counted. Callbacks and redials start out as true, because they are not calls from
+    /// the input.
     pub is_counted: bool,
     phase: Phase,
     /// Incremented on each phase change, to invalidate stale events.
     pub serial: u32,
     /// The newest leg whose answer is scheduled.
     last_scheduled_leg: LegId,
-    /// Patience runs from the first wait, across overflows.
+    /// When the caller's patience expires. It is measured from the first wait, and an overflow does not reset it.
     abandons_at: Option<u64>,
     dtmf_left: &'r str,
 }
@@ -96,7 +97,7 @@ impl<'r> LiveCall<'r> {
     }
 
     /// Schedules the caller's next action, if the call has entered another phase.
-    fn plan(
+    fn schedule_next_action(
         &mut self,
         row: &CallRow,
         now: u64,
@@ -116,7 +117,7 @@ impl<'r> LiveCall<'r> {
             Phase::Idle => {}
             Phase::Talking if self.is_transferred => events.add(now + caller.talk_ms.div_ceil(2), hang_up),
             Phase::Talking => {
-                // Applies if the transfer is refused or answered immediately.
+                // Schedule the hangup in any case: it still applies if the transfer is refused or answered immediately.
                 events.add(now + caller.talk_ms, hang_up);
                 if let Some(to) = self.transfer_target(row, options) {
                     (self.is_transferred, self.abandons_at) = (true, None);
@@ -272,7 +273,7 @@ impl Engine<'_> {
             self.callbacks.insert(id, call.party);
         }
         if observations.is_empty() {
-            call.plan(row, self.now, &self.centre.model, self.rehearsal.options, &mut self.events);
+            call.schedule_next_action(row, self.now, &self.centre.model, self.rehearsal.options, &mut self.events);
         } else {
             self.observe(id, observations);
         }

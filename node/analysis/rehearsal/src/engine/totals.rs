@@ -26,7 +26,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Each with its JSON key and its label.
+    /// Every outcome, with its JSON key and its label.
     pub const ALL: [(Self, &'static str, &'static str); 11] = [
         (Self::Answered, "answered", "Answered in a queue"),
         (Self::AnsweredElsewhere, "answered_elsewhere", "Answered elsewhere"),
@@ -141,7 +141,7 @@ impl Run {
     }
 }
 
-/// The report interval that contains `at`. The last one includes the time in which the remaining calls end.
-pub(super) fn interval(starts: &[u64], at: u64) -> usize {
+/// The index of the report interval that contains `at`. The last interval also covers the time after the final arrival.
+pub(super) fn interval_index(starts: &[u64], at: u64) -> usize {
     starts.partition_point(|start| *start <= at).saturating_sub(1)
 }

@@ -37,7 +37,7 @@ impl<'a> Account<'a> {
         Self { context: &session.context, site: &session.site, id: &session.id, spec: &session.spec }
     }
 
-    /// A sender in E.164 form, unless it is a short code or a name. Carriers often omit the `+`.
+    /// Normalises a sender to E.164, unless it is a short code or an alphanumeric name. Carriers often omit the `+`.
     pub fn normalise_address(self, sender: &str, is_national: bool) -> String {
         let sender = sender.trim();
         let mut candidates = [numbering::e164(&self.site.numbering, sender), E164::from_digits(sender)];
@@ -71,7 +71,7 @@ impl<'a> Account<'a> {
     /// attempts.
     pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
         let rows = self.context.cluster.rows();
-        let last = participants::recent(&*rows, row)
+        let last = participants::recent_messages(&*rows, row)
             .find(|earlier| earlier.id < message.id && earlier.sender == MessageSender::Customer);
         last.and_then(|mut message| message.content.headers.remove(TO_HEADER))
             .unwrap_or_else(|| self.spec.sms.from.clone())
@@ -90,8 +90,9 @@ impl<'a> Account<'a> {
         Ok(())
     }
 
-    /// Commits the opt-out or opt-in that a text or the carrier's `signal` expresses, so that a later failure cannot
-    /// lose it. Returns the message to store; `None` for a redelivery, which must not undo a later keyword.
+    /// Detects an opt-out or opt-in in the text or in the carrier's `signal`, and commits it first, so that a later
+    /// failure cannot lose it. Returns the message to store, or `None` for a redelivery, which must not undo a more
+    /// recent keyword.
     pub async fn admit(
         self,
         (from, to): (&str, Option<String>),

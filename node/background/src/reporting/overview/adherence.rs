@@ -14,7 +14,7 @@ impl Report<'_> {
             .map(|planner| planner.scheduled_in(self.request.period))
             .and_then(|planner| planner.adherence(self.request.period))
             .map_err(|error| error.0.what)?;
-        agents.retain(|adherence| adherence.scheduled_ms > 0 && self.has_agent(&adherence.agent));
+        agents.retain(|adherence| adherence.scheduled_ms > 0 && self.includes_agent(&adherence.agent));
         let row = |label: &str, [scheduled, adherent, worked]: [u64; 3]| {
             let conformance = (worked * 1_000 + scheduled / 2).checked_div(scheduled);
             [

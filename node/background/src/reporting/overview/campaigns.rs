@@ -1,4 +1,4 @@
-//! The report's outbound view: dial results, contact rate by hour, conversion and list penetration.
+//! The report's outbound campaign section: dial results, contact rate by hour, conversion and list penetration.
 
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
@@ -38,7 +38,7 @@ impl Report<'_> {
         let campaigns = totals.campaigns.iter().map(|(name, counts)| (self.campaign_cell(name.as_ref()), counts));
         let hours = totals.hours.iter().map(|(hour, counts)| (Cell::new(hour), counts));
         let agents = totals.agents.iter().filter(|(id, _)| {
-            self.has_agent(id.as_str())
+            self.includes_agent(id.as_str())
                 && self.request.scope.can_view_intervals(&self.context.state.read(), StatsGrouping::Agent, id.as_str())
         });
         let agents = agents.map(|(id, counts)| (self.agent_label(id.as_str()), counts));

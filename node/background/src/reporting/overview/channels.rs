@@ -1,7 +1,7 @@
 //! The report's tables of digital channels, by queue and by agent.
 
 use strowger_analytics::statistics::StatsGrouping;
-use strowger_analytics::statistics::channels::owner;
+use strowger_analytics::statistics::channels::queue_or_agent_name;
 use strowger_api::CallStats;
 use strowger_formats::document::{Cell, Section, Table};
 use strowger_model::conversation::Medium;
@@ -14,12 +14,13 @@ use crate::reporting::format::{channel, duration, labelled_table, percent, trans
 impl Report<'_> {
     pub(super) fn channel_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let queues = self.totals(StatsGrouping::Channel, |name| self.queues.contains(&QueueName::from(owner(name))))?;
+        let queues = self
+            .totals(StatsGrouping::Channel, |name| self.queues.contains(&QueueName::from(queue_or_agent_name(name))))?;
         let count = |messages: Option<u64>| Cell::new(messages.unwrap_or(0));
         let rows = queues.iter().map(|stats| {
-            let goal = self.goal(&QueueName::from(owner(&stats.name)));
+            let goal = self.goal(&QueueName::from(queue_or_agent_name(&stats.name)));
             [
-                (t("Queue", "技能组"), Cell::new(owner(&stats.name))),
+                (t("Queue", "技能组"), Cell::new(queue_or_agent_name(&stats.name))),
                 (t("Channel", "渠道"), self.channel_title(stats)),
                 (t("Offered", "进入排队"), Cell::new(stats.offered)),
                 (t("Accepted", "受理"), Cell::new(stats.answered)),
@@ -43,11 +44,12 @@ impl Report<'_> {
 
     fn agent_channel_table(&self) -> Result<Table, String> {
         let t = translator(self.request.language);
-        let mut agents = self.totals(StatsGrouping::AgentChannel, |name| self.has_agent(owner(name)))?;
+        let mut agents =
+            self.totals(StatsGrouping::AgentChannel, |name| self.includes_agent(queue_or_agent_name(name)))?;
         agents.retain(|stats| stats.offers + stats.answered + stats.talk_ms > 0);
         let rows = agents.iter().map(|stats| {
             [
-                (t("Agent", "坐席"), self.agent_label(owner(&stats.name))),
+                (t("Agent", "坐席"), self.agent_label(queue_or_agent_name(&stats.name))),
                 (t("Channel", "渠道"), self.channel_title(stats)),
                 (t("Accepted", "受理"), Cell::new(stats.answered)),
                 (t("Missed", "未接"), Cell::new(stats.missed)),

@@ -109,11 +109,11 @@ impl<'c> Report<'c> {
         let row = state.first_site().ok_or("no site configuration has been applied")?;
         let (site, site_version) = (Arc::clone(&row.site), row.version);
         let zone = statistics::tenant_zone(&state, &site.tenant);
-        let counted = statistics::subjects(&state, StatsGrouping::Queue).into_iter();
-        let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
+        let queues_with_stats = statistics::subjects(&state, StatsGrouping::Queue).into_iter();
+        let queues_with_stats = queues_with_stats.map(|(_, name)| QueueName::from(name.as_str()));
         let ownership_history = Arc::clone(&row.ownership_history);
         let owner = ownership_history.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
-        let queues = counted.chain(site.queues.keys().cloned()).filter(|queue| {
+        let queues = queues_with_stats.chain(site.queues.keys().cloned()).filter(|queue| {
             let client = site.client_of_queue(queue).map(ClientName::as_str);
             let owners = ownership_history.queue_owners.get(queue);
             let has_counters = owners.is_some_and(|owners| owners.owner_index(&owner).is_some());
@@ -158,7 +158,7 @@ impl<'c> Report<'c> {
             ));
         }
         let mut agents = self.site.agents.iter();
-        if agents.any(|(id, spec)| !spec.queues.is_disjoint(&self.queues) && !self.has_agent(id.as_str())) {
+        if agents.any(|(id, spec)| !spec.queues.is_disjoint(&self.queues) && !self.includes_agent(id.as_str())) {
             warnings.push(t("Staffing, occupancy and the agent table cover dedicated agents only. Calls and handling time include shared agents.", "人力、占用率和坐席表仅含专属坐席；通话量和处理时长包含共享坐席。"));
         }
         let generated = format_time(self.now, &self.zone, "%Y-%m-%d %H:%M");
@@ -193,15 +193,16 @@ impl<'c> Report<'c> {
         format!("{} · {subject} · {}", days.join(" – "), self.site.timezone)
     }
 
-    /// IVR and trunks belong to no queue, so only an unrestricted report has them.
+    /// True if no scope, queue or client restricts the report. Only such a report has IVR and trunk sections, since
+    /// those belong to no queue.
     fn is_whole_site(&self) -> bool {
         let request = &self.request;
         request.scope.is_unrestricted() && request.queue.is_none() && request.client.is_none()
     }
 
-    fn has_agent(&self, id: &str) -> bool {
+    fn includes_agent(&self, id: &str) -> bool {
         let spec = self.site.agents.get(&strowger_model::ids::AgentId::from(id));
-        let spec = spec.filter(|spec| staffing::counts_for(&self.site, self.client().as_ref(), spec));
+        let spec = spec.filter(|spec| staffing::is_reportable_for_client(&self.site, self.client().as_ref(), spec));
         self.is_whole_site() || spec.is_some_and(|spec| !spec.queues.is_disjoint(&self.queues))
     }
 
@@ -281,7 +282,7 @@ impl<'c> Report<'c> {
     }
 }
 
-/// Rounded, because daylight saving time changes the length of a day.
+/// The number of days in a span, rounded because daylight saving time changes the length of a day.
 fn days((from, to): Span) -> u64 {
     (to.since(from) + DAY_MS / 2) / DAY_MS
 }

@@ -24,7 +24,7 @@ impl Report<'_> {
         let selected: Vec<ScoreRow> = scores(&*rows, request.period.0, request.period.1).filter(is_selected).collect();
         let table = |title: &str, heading: &str, by: ScoresBy| {
             let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
-            groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
+            groups.retain(|group| by != ScoresBy::Agent || self.includes_agent(&group.name));
             let rows = groups.iter().map(|group| {
                 let label = match group.name.as_str() {
                     "" => Cell::new(NONE),
@@ -55,7 +55,7 @@ impl Report<'_> {
         Some(section)
     }
 
-    /// The review list behind a queue's or agent's row.
+    /// The URL of the list of quality reviews for a queue or agent.
     fn reviews_link(&self, by: ScoresBy, name: &str) -> Option<String> {
         let request = &self.request;
         let origin = request.origin.as_ref().filter(|_| !name.is_empty() && by != ScoresBy::Criterion)?;

@@ -17,7 +17,7 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let queues = self.totals(StatsGrouping::Queue, |name| self.queues.contains(&QueueName::from(name)))?;
         let rows = queues.iter().filter_map(|stats| {
-            let calls = |count, name| self.counted_calls(count, name, ("queue", &stats.name));
+            let calls = |count, name| self.counter_link(count, name, ("queue", &stats.name));
             let goal = self.goal(&QueueName::from(stats.name.as_str()));
             let target = goal.zip(stats.sl_target_ms);
             let target = target.map_or_else(
@@ -41,7 +41,7 @@ impl Report<'_> {
                 (t("AHT", "平均处理时长"), duration(stats.aht_ms)),
                 (t("CSAT", "满意度"), percent(stats.satisfied_permille)),
             ];
-            // A removed queue is listed only while it has calls.
+            // A removed queue is listed only if it has calls in the period.
             (goal.is_some() || stats.offered > 0).then_some(row)
         });
         Ok(Section::from_table(labelled_table(t("Queues", "技能组"), rows), ""))
@@ -49,11 +49,11 @@ impl Report<'_> {
 
     pub(super) fn agent_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
+        let mut agents = self.totals(StatsGrouping::Agent, |id| self.includes_agent(id))?;
         agents.retain(|stats| stats.staffed_ms + stats.answered + stats.outbound > 0);
         agents.sort_by_cached_key(|stats| self.agent_label(&stats.name).text);
         let rows = agents.iter().map(|stats| {
-            let calls = |count, name| self.counted_calls(count, name, ("agent", &stats.name));
+            let calls = |count, name| self.counter_link(count, name, ("agent", &stats.name));
             [
                 (t("Agent", "坐席"), self.agent_label(&stats.name)),
                 (t("Answered", "接听"), calls(stats.answered, "answered")),
@@ -113,7 +113,7 @@ impl Report<'_> {
         let t = translator(self.request.language);
         let entries = self.totals(StatsGrouping::Ivr, |_| self.is_whole_site())?;
         let rows = entries.iter().filter(|stats| stats.ivr_calls > 0).map(|stats| {
-            let calls = |count, name| self.counted_calls(count, name, ("ivr", &stats.name));
+            let calls = |count, name| self.counter_link(count, name, ("ivr", &stats.name));
             [
                 (t("Entry point", "入口"), Cell::new(&stats.name)),
                 (t("Calls", "通话"), calls(stats.ivr_calls, "")),
@@ -136,7 +136,7 @@ impl Report<'_> {
     }
 
     /// Links a counter to the calls that it counted for one queue, agent or entry point.
-    fn counted_calls(&self, count: u64, counter: &str, subject: (&str, &str)) -> Cell {
+    fn counter_link(&self, count: u64, counter: &str, subject: (&str, &str)) -> Cell {
         self.calls_link(count, self.request.period, &[("counted", counter), subject])
     }
 }

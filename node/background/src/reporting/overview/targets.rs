@@ -1,4 +1,5 @@
-//! The report's targets: the result of the period, and each breached day with its drivers.
+//! The report's targets section: each target's result for the period, and each day that breached it, with the driver
+//! metrics for that day.
 
 use strowger_analytics::statistics::targets::{TargetMeasurement, TargetMeter};
 use strowger_formats::document::{Cell, Section, Table};
@@ -13,19 +14,19 @@ impl Report<'_> {
         let mut meter = TargetMeter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
         let (rows, period) = (self.context.cluster.rows(), self.request.period);
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
-        for (name, spec) in self.site.targets.iter().filter(|(_, spec)| self.has_target(spec)) {
+        for (name, spec) in self.site.targets.iter().filter(|(_, spec)| self.includes_target(spec)) {
             let goal = &spec.goal;
-            let mut evaluated = meter.daily(&*rows, goal, period);
-            evaluated.retain(|day| day.check.to <= self.now && goal.is_met(day.check.measured).is_some());
-            let count = evaluated.len();
-            evaluated.retain(|day| goal.is_met(day.check.measured) == Some(false));
+            let mut checked_days = meter.daily(&*rows, goal, period);
+            checked_days.retain(|day| day.check.to <= self.now && goal.is_met(day.check.measured).is_some());
+            let count = checked_days.len();
+            checked_days.retain(|day| goal.is_met(day.check.measured) == Some(false));
             let overall = meter.window(&*rows, goal, period.1.before(1), u32::try_from(days(period)).ok()?);
             let mut row = vec![Cell::new(name), Cell::new(&spec.owner), Cell::new(self.goal_label(goal))];
             row.extend(self.result_cells(name, goal, &overall));
             row.push(Cell::new(goal.days));
-            row.push(Cell::new(format!("{} / {count}", count - evaluated.len())));
+            row.push(Cell::new(format!("{} / {count}", count - checked_days.len())));
             summary.push(row);
-            for day in &evaluated {
+            for day in &checked_days {
                 let mut row =
                     vec![Cell::new(name), Cell::new(&day.check.day), Cell::new(self.drivers_label(spec, day))];
                 row.extend(self.result_cells(name, goal, day));
@@ -65,7 +66,7 @@ impl Report<'_> {
         Some(section)
     }
 
-    fn has_target(&self, spec: &TargetSpec) -> bool {
+    fn includes_target(&self, spec: &TargetSpec) -> bool {
         let queues = &spec.goal.queues;
         self.is_whole_site() || self.client().is_none() && !queues.is_empty() && queues.is_subset(&self.queues)
     }

@@ -14,7 +14,7 @@ use crate::reporting::staffing;
 
 struct Interval {
     span: Span,
-    /// Less than its length for the current interval, and 0 for a future one.
+    /// The elapsed part of the interval: less than its length for the current interval, and 0 for a future one.
     elapsed_ms: u64,
     stats: CallStats,
 }
@@ -35,18 +35,19 @@ pub(super) fn service_level(stats: &CallStats, goal: Option<u64>) -> Cell {
 }
 
 impl Report<'_> {
-    /// The inbound summary and charts, and the outbound view, which replaces them if there were no inbound calls.
+    /// The first sections of the report: the inbound summary and charts, then the campaign section. Without inbound
+    /// calls, only the campaign section is returned.
     pub(super) fn opening_sections(&self, mut campaigns: Option<Section>) -> Result<Vec<Section>, String> {
         let t = translator(self.request.language);
-        let mut total = self.queue_sum(StatsInterval::Whole)?.pop().unwrap_or_default();
-        let counted = self.queue_sum(self.by)?.into_iter();
-        let mut by_start: BTreeMap<_, _> = counted.map(|stats| (stats.from_at.clone(), stats)).collect();
+        let mut total = self.summed_queue_stats(StatsInterval::Whole)?.pop().unwrap_or_default();
+        let queue_stats = self.summed_queue_stats(self.by)?.into_iter();
+        let mut by_start: BTreeMap<_, _> = queue_stats.map(|stats| (stats.from_at.clone(), stats)).collect();
         let agents = self.selection(StatsGrouping::Agent, self.by);
         staffing::for_each_interval(
             self.context,
             &agents,
             &self.request.scope,
-            |id| self.has_agent(id),
+            |id| self.includes_agent(id),
             |agent| {
                 staffing::add_agent_time(by_start.entry(agent.from_at.clone()).or_default(), &agent);
                 staffing::add_agent_time(&mut total, &agent);
@@ -76,10 +77,10 @@ impl Report<'_> {
             .to_owned(),
             ..Section::default()
         };
-        Ok([self.summary(&total, goal), charts].into_iter().chain(campaigns).collect())
+        Ok([self.summary_section(&total, goal), charts].into_iter().chain(campaigns).collect())
     }
 
-    fn queue_sum(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
+    fn summed_queue_stats(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
         let source = statistics::source_of_queues(
             &self.context.state.read(),
             &self.site,
@@ -93,7 +94,7 @@ impl Report<'_> {
         list.map_err(|error| error.to_string())
     }
 
-    fn summary(&self, total: &CallStats, goal: Option<u64>) -> Section {
+    fn summary_section(&self, total: &CallStats, goal: Option<u64>) -> Section {
         let t = translator(self.request.language);
         let calls = |count, name| self.selected_calls_link(count, self.request.period, &[("counted", name)]);
         let rate = |count| percent(permille(count, total.offered)).text;

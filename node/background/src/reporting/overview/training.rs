@@ -7,14 +7,14 @@ use crate::reporting::format::{duration, labelled_table, percent, translator};
 use crate::reporting::training::{calls, totals};
 
 impl Report<'_> {
-    /// A client's report has none.
+    /// `None` for a client's report, which never includes training.
     pub(super) fn training_section(&self) -> Option<Section> {
         if self.client().is_some() {
             return None;
         }
         let (t, (from, to)) = (translator(self.request.language), self.request.period);
         let calls = calls(&*self.context.cluster.rows(), from..to, |call, training| {
-            self.request.scope.can_view_training(call, training) && self.has_agent(training.agent.as_str())
+            self.request.scope.can_view_training(call, training) && self.includes_agent(training.agent.as_str())
         });
         let rows = totals(&calls).into_iter().map(|totals| {
             [

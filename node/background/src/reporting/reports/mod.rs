@@ -69,7 +69,7 @@ impl ExportTable {
         let site = state.first_site().map(|row| Arc::clone(&row.site));
         drop(state);
         if selection.of == StatsGrouping::Queue {
-            crate::reporting::staffing::fill_queues(context, selection, &self.scope, &mut list)?;
+            crate::reporting::staffing::add_queue_staffing(context, selection, &self.scope, &mut list)?;
         }
         let columns = ("Figures", report_columns::stats_columns(&list));
         let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;

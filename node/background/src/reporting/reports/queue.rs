@@ -1,6 +1,7 @@
-//! Scheduled reports, as one job queue per report on the leader. A job is a period, identified by its end.
+//! Scheduled reports. The leader runs one job queue per report, with one job per reporting period, identified by the
+//! period's end time.
 //!
-//! The file is stored first, because that is idempotent. The e-mail follows under a claim.
+//! A job stores the file first, because that step is idempotent. It then claims the attempt and sends the e-mail.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -77,14 +78,17 @@ impl Queue for ReportQueue {
         let id = QueueId::new(JobKind::Report, self.name.as_str());
         let mut next = next_period(&self.context.state.read(), &self.tenant, &self.name);
         let (mut jobs, mut next_fetch_in) = (Vec::new(), None);
-        while let Some(report_run) = next.take().filter(|report_run| !is_held(&self.context.state.read(), report_run)) {
-            let (job, end) = (job_of(&report_run), report_run.to);
+        while let Some(report_run) =
+            next.take().filter(|report_run| !is_on_restore_hold(&self.context.state.read(), report_run))
+        {
+            let (job, end) = (job_for_period(&report_run), report_run.to);
             let wait = Duration::from_millis(end.plus(limits::REPORT_DELAY_MS).since(now));
             if !wait.is_zero() {
                 next_fetch_in = Some(wait.min(limits::REPORT_RECHECK));
                 break;
             }
-            // The cursor may pass a failing period once a job row tracks it.
+            // Fetch the next period too once a job row tracks this one's retries, so that a failing period does not
+            // block later ones.
             next = id.row(&*rows, &job.item).and_then(|_| report_run.containing(end));
             jobs.push(job);
         }
@@ -96,13 +100,13 @@ impl Queue for ReportQueue {
         let report_run = {
             let state = self.context.state.read();
             let next = next_period(&state, &self.tenant, &self.name);
-            let report_run = next.as_ref().and_then(|next| period_of(job, next));
+            let report_run = next.as_ref().and_then(|next| period_of_job(job, next));
             let (next, report_run) =
                 next.zip(report_run).ok_or_else(|| Failure::permanent("the report or its period no longer exists"))?;
-            if is_held(&state, &report_run) {
+            if is_on_restore_hold(&state, &report_run) {
                 return Ok(Outcome::Postponed(limits::REPORT_RECHECK));
             }
-            // A retried dead letter lies behind the cursor.
+            // A period before the cursor is a retried dead letter, and is exempt from the lateness limit.
             if report_run.to >= next.to && now.since(report_run.to) > limits::REPORTS_LATE_MS && state.has_level(3) {
                 let days = limits::REPORTS_LATE_MS / DAY_MS;
                 return Err(Failure::permanent(format!("more than {days} days late, so its data may have expired")));
@@ -149,7 +153,7 @@ impl ReportQueue {
             return Ok(());
         };
         let subject = format!("{} {}", report_run.name, report_run.period());
-        // Names may have characters that a Message-ID cannot have.
+        // Hash the subject, because report names may contain characters that are invalid in a Message-ID.
         let id = blake3::hash(format!("{} {subject}", report_run.tenant).as_bytes());
         let email = OutboundEmail {
             to: &report_run.spec.email,
@@ -217,12 +221,13 @@ fn next_period(state: &State, tenant: &TenantId, name: &ReportName) -> Option<Re
     report.containing(at)
 }
 
-fn job_of(report_run: &ReportRun) -> Job {
+fn job_for_period(report_run: &ReportRun) -> Job {
     Job::new(format!("{:013}", report_run.to.0), report_run.period())
 }
 
-/// A job keeps its period, even if `schedule` or the time zone has changed since.
-fn period_of(job: &Job, report: &ReportRun) -> Option<ReportRun> {
+/// The period that a job was created for, even if the report's schedule (`schedule`) or the time zone has changed
+/// since.
+fn period_of_job(job: &Job, report: &ReportRun) -> Option<ReportRun> {
     let last_noon = TimeMs(job.item.parse().ok()?).before(DAY_MS / 2);
     [ReportSchedule::Day, ReportSchedule::Week, ReportSchedule::Month].into_iter().find_map(|schedule| {
         let mut report = report.clone();
@@ -231,7 +236,7 @@ fn period_of(job: &Job, report: &ReportRun) -> Option<ReportRun> {
     })
 }
 
-fn is_held(state: &State, report_run: &ReportRun) -> bool {
+fn is_on_restore_hold(state: &State, report_run: &ReportRun) -> bool {
     !report_run.spec.email.is_empty() && state.meta.restore_hold.covers_report(report_run.to)
 }
 
@@ -263,7 +268,7 @@ mod tests {
     use super::*;
 
     /// 1 November 2026, which has 25 hours in New York.
-    fn day() -> ReportRun {
+    fn daily_report_run() -> ReportRun {
         let report = ReportRun {
             tenant: "t".into(),
             name: "daily".into(),
@@ -281,24 +286,24 @@ mod tests {
 
     #[test]
     fn a_job_keeps_its_period_when_the_schedule_changes() {
-        let (day, mut changed) = (day(), day());
+        let (day, mut changed) = (daily_report_run(), daily_report_run());
         changed.spec.schedule = ReportSchedule::Week;
-        let found = period_of(&job_of(&day), &changed).expect("a period");
+        let found = period_of_job(&job_for_period(&day), &changed).expect("a period");
         assert_eq!((found.from, found.to), (day.from, day.to));
         changed.zone = TimeZone::UTC;
-        let found = period_of(&job_of(&day), &changed).expect("a period");
+        let found = period_of_job(&job_for_period(&day), &changed).expect("a period");
         assert_eq!(found.period(), "2026-11-01");
     }
 
     #[test]
-    fn a_restore_holds_only_periods_that_may_have_been_mailed() {
-        let (mut state, mut day) = (State::default(), day());
+    fn restore_hold_covers_only_periods_that_may_have_been_emailed() {
+        let (mut state, mut day) = (State::default(), daily_report_run());
         let hold = &mut state.meta.restore_hold;
         hold.work.insert(strowger_model::operations::restore_hold::HeldWork::Notifications);
         hold.at = day.to;
         let next = day.clone().containing(day.to).expect("a day");
-        assert!(is_held(&state, &day) && !is_held(&state, &next));
+        assert!(is_on_restore_hold(&state, &day) && !is_on_restore_hold(&state, &next));
         day.spec.email.clear();
-        assert!(!is_held(&state, &day));
+        assert!(!is_on_restore_hold(&state, &day));
     }
 }

@@ -208,7 +208,7 @@ fn every_metric_matches_its_drill_down() {
 }
 
 /// November's statement, generated at `at`.
-fn november(at: &str) -> GeneratedStatement {
+fn november_statement(at: &str) -> GeneratedStatement {
     let (rows, month) = fixture();
     let at = strowger_analytics::statistics::parse_time(at, &month.zone).expect("a time");
     let totals = aggregate(&rows, &OwnershipHistory::default(), StatementCalls::read(&rows, &month, None));
@@ -226,7 +226,7 @@ const INTERNAL: StatementAudience = StatementAudience { language: Language::En, 
 
 #[test]
 fn statement_lists_changes_since_it_was_sent() {
-    let mut generated = november("2026-12-05 09:00");
+    let mut generated = november_statement("2026-12-05 09:00");
     let (created_at, mut before) = generated.current.clone().expect("current totals");
     *before.outcomes.get_mut("order").expect("an order outcome") -= 1;
     let row = |statement: &Statement| StatementRow {
@@ -260,7 +260,7 @@ fn statement_lists_changes_since_it_was_sent() {
 #[test]
 fn html_and_xlsx_render_for_every_audience() {
     let dir = tempfile::tempdir().expect("temporary directory");
-    let generated = november("2026-11-30 12:00");
+    let generated = november_statement("2026-11-30 12:00");
     for language in Language::ALL {
         for include_costs in [true, false] {
             let audience = StatementAudience { language, include_costs };

@@ -30,7 +30,8 @@ pub fn extensions() -> Schema {
     let fields = [
         Field::new("extension", &format!("{EXTENSION} number")),
         verbatim(Field::new("password", "passwd pwd passwort kennwort 密码")),
-        // It takes precedence: FreePBX's `password` is the user's login, not the SIP password.
+        // `secret` takes precedence over `password`, which in FreePBX is the user's login password, not the SIP
+        // password.
         verbatim(Field::new("secret", "authpassword sippassword sipsecret devinfosecret registrationpassword")),
         Field::new("name", "displayname fullname 姓名"),
         Field::new("first_name", "vorname"),
@@ -56,7 +57,8 @@ fn adjust_extension_fields(headings: &[String], fields: &mut [Option<String>]) {
     let is_outbound = |heading: &str| matches!(fold(heading).as_str(), "outboundcid" | "outboundcallerid");
     let has_outbound = headings.iter().any(|heading| is_outbound(heading));
     let has_voicemail = fields.iter().flatten().any(|field| field == "voicemail");
-    // FreePBX's `callerid` is the internal one, but outranks `outboundcid` by name.
+    // FreePBX's `callerid` column is the internal caller ID, yet it matches our `caller_id` field better than
+    // `outboundcid` does. Use `outboundcid` instead.
     let has_caller_id = fields.iter().flatten().any(|field| field == "caller_id");
     for (heading, field) in headings.iter().zip(fields) {
         match fold(heading).as_str() {
@@ -146,7 +148,7 @@ fn is_digits(text: &str) -> bool {
 #[allow(clippy::struct_excessive_bools, reason = "independent columns")]
 pub struct User {
     pub line: u64,
-    /// The extension; the caller checks it against the dial plan.
+    /// The extension number. It has not yet been checked against the dial plan.
     pub extension: String,
     /// The SIP password.
     pub password: Option<String>,
@@ -154,7 +156,7 @@ pub struct User {
     pub expects_password: bool,
     /// The display name.
     pub name: Option<String>,
-    /// The outbound caller ID; the caller checks it against the site's numbers.
+    /// The outbound caller ID. It has not yet been checked against the site's numbers.
     pub caller_id: Option<String>,
     /// The caller ID of emergency calls.
     pub emergency_caller_id: Option<String>,
@@ -326,7 +328,7 @@ fn is_email(text: &str) -> bool {
         && text.split_once('@').is_some_and(|(user, domain)| is_dotted(user, "_+-'&=") && is_dotted(domain, "-"))
 }
 
-/// The header and rows of a table that reads back as `users`, without trailing unused columns.
+/// Serialises `users` as a header and rows that can be imported again. Trailing unused columns are omitted.
 pub fn records<'u>(users: impl IntoIterator<Item = &'u User>) -> Vec<Vec<&'u str>> {
     let cells = |user: &'u User| {
         [
@@ -409,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn import_never_widens_recording_rules() {
+    fn per_direction_recording_rules_never_import_as_record_all() {
         let freepbx = "recording_in_external,recording_out_external,recording_in_internal,recording_out_internal,recording_ondemand";
         for (columns, cells, rule, notes) in [
             (freepbx, "force,yes,force,yes,disabled", Some("always"), 0),

@@ -47,7 +47,7 @@ fn third_party_exports_are_parsed() {
 }
 
 #[test]
-fn declared_fields_match_by_title_but_names_win() {
+fn headings_match_field_names_before_titles() {
     let found =
         customer("KTO,ort,tier,E-Mail,Note\n7,Köln,gold,a@b,x", &[("id", "Kto"), ("city", "City"), ("animal", "Tier")]);
     assert_eq!((found.id.as_str(), found.tier.as_deref()), ("7", Some("gold")));

@@ -80,7 +80,7 @@ fn random_csv_dialects_parse_identically() {
 }
 
 #[test]
-fn arbitrary_text_is_counted_or_refused() {
+fn row_count_matches_rows_for_arbitrary_text() {
     for seed in 0..500 {
         let rng = &mut StdRng::seed_from_u64(seed);
         let text: String = (0..60).map(|_| pick(rng, &PIECES)).collect();
@@ -121,7 +121,7 @@ fn bad_row_does_not_affect_other_rows() {
 }
 
 #[test]
-fn reject_file_is_read_without_its_reasons() {
+fn reimported_reject_file_ignores_line_and_reason_columns() {
     let rows = read("id,name,line,reason\n1,a,7,late\n2,b\n3,Meyer,Anna,9,wide\n4,d,10,wide,\n");
     assert_eq!([&rows[0], &rows[1], &rows[3]], ["2: 1|a", "3: 2|b", "5: 4|d"]);
     assert!(rows[2].starts_with("4! 3 fields"), "an uncorrected row is rejected again");

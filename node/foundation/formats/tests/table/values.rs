@@ -36,7 +36,7 @@ fn local_notation_is_assumed_and_reported() {
 }
 
 #[test]
-fn local_file_uses_country_date_order() {
+fn file_in_local_format_uses_country_date_order() {
     for country in "7 33 40 41 43 46 47 48 49 90 358 359 380 420 421".split(' ') {
         for text in [
             "date;price\n3/4/2025;12,50",

@@ -28,7 +28,7 @@ fn cells_are_read_as_displayed() -> Result<(), XlsxError> {
 }
 
 #[test]
-fn no_matching_sheet_is_dropped_silently() -> Result<(), XlsxError> {
+fn several_matching_sheets_require_sheet_option() -> Result<(), XlsxError> {
     let mut book = Workbook::new();
     for name in ["North", "South"] {
         book.add_worksheet().set_name(name)?.write_row_matrix(0, 0, [["id", "name"], ["1", name]])?;

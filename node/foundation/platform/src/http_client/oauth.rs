@@ -16,7 +16,7 @@ use crate::alarms::wall;
 use crate::limits;
 use crate::operator_error::printable;
 
-/// Assumed when the server states no lifetime, as Salesforce does.
+/// The token lifetime assumed if the server states none, which is the case with Salesforce.
 const DEFAULT_LIFETIME_S: u64 = 3_600;
 
 /// One entry per grant configured since startup, shared by all its users.
@@ -36,7 +36,7 @@ pub struct OAuth {
 /// The latest tokens of a grant.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Tokens {
-    /// Identifies the configuration that they belong to.
+    /// A hash of the OAuth configuration that the tokens belong to.
     pub grant: String,
     /// Counts renewals.
     pub serial: u64,
@@ -51,8 +51,9 @@ pub fn basic_auth(user: &str, password: &str) -> String {
 }
 
 impl OAuth {
-    /// Returns an unexpired access token other than `rejected`. Blocks while it is requested.
-    /// `replicated` may be newer than this node's tokens; `on_renewal` receives new ones.
+    /// Returns an unexpired access token other than `rejected`, blocking while a new one is requested. `replicated`
+    /// holds the cluster's tokens, which are adopted if they are newer than this node's. `on_renewal` is called with
+    /// newly issued tokens.
     pub fn access_token(
         &self,
         rejected: Option<&str>,
@@ -60,7 +61,7 @@ impl OAuth {
         on_renewal: impl FnOnce(&Tokens),
     ) -> Result<String, String> {
         let failed = |reason: &str| format!("OAuth token request failed: {reason}");
-        let grant = self.grant();
+        let grant = self.grant_key();
         let entry = Arc::clone(CACHE.lock().entry(grant.clone()).or_default());
         let mut tokens = entry.try_lock_for(limits::TOKEN_REQUEST_TIMEOUT).ok_or_else(|| failed(TIMED_OUT))?;
         if let Some(newer) = replicated.filter(|other| other.grant == grant && other.serial > tokens.serial) {
@@ -73,8 +74,9 @@ impl OAuth {
         Ok(tokens.access.clone())
     }
 
-    /// A chain of rotated refresh tokens survives changes of the client secret and scope.
-    fn grant(&self) -> String {
+    /// The cache key of this grant. With a refresh token it omits the client secret and scope, so that changing them
+    /// does not discard the rotated refresh tokens.
+    fn grant_key(&self) -> String {
         let (secret, scope) = match &self.refresh_token {
             Some(token) => (token, ""),
             None => (&self.client_secret, self.scope.as_deref().unwrap_or_default()),
@@ -93,7 +95,8 @@ impl OAuth {
         let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
         let authorization = basic_auth(&encode(&self.client_id), &encode(&self.client_secret));
         let (mut status, mut reply) = self.post(&form, Some(&authorization))?;
-        // §2.3.1 requires Basic, but many servers read the client only from the form.
+        // RFC 6749 §2.3.1 requires support for Basic authentication, but many servers accept client credentials only in
+        // the form body.
         if status < 429 && !reply["access_token"].is_string() && reply["error"] != "invalid_grant" {
             form.extend([("client_id", self.client_id.as_str()), ("client_secret", self.client_secret.as_str())]);
             (status, reply) = self.post(&form, None)?;
@@ -106,7 +109,7 @@ impl OAuth {
         // Renew after 90% of the lifetime.
         let usable_ms = lifetime_s.unwrap_or(DEFAULT_LIFETIME_S).saturating_mul(900);
         Ok(Tokens {
-            grant: self.grant(),
+            grant: self.grant_key(),
             serial: previous.serial + 1,
             access: access.to_owned(),
             refresh: refresh.map(|old| text("refresh_token").unwrap_or(old).to_owned()),
@@ -127,7 +130,8 @@ impl OAuth {
     }
 }
 
-/// The description is omitted because servers quote tokens in it. Microsoft Entra ID has the cause in `error_codes`.
+/// Describes a rejected token request. `error_description` is omitted because servers quote tokens in it. Microsoft
+/// Entra ID reports the cause in `error_codes`.
 fn describe_rejection(status: u16, reply: &Value) -> String {
     let error = reply["error"].as_str().filter(|error| !error.is_empty());
     let error = printable(&format!("{:.64}", error.unwrap_or("no access token")));

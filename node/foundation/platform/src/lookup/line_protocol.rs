@@ -75,7 +75,7 @@ impl LineLookup {
         let tls = if authorities.is_empty() {
             None
         } else {
-            Some(tls(address, authorities).map_err(|reason| reason.to_string())?)
+            Some(tls_connector(address, authorities).map_err(|reason| reason.to_string())?)
         };
         Ok(Self {
             address: address.to_owned(),
@@ -147,7 +147,7 @@ impl LineLookup {
         if let Ok(result) = timeout_at(deadline, round_trip).await {
             return result;
         }
-        // If it is locked, another request is already reconnecting.
+        // Drop the connection after a timeout. If the lock is held, another request is already reconnecting.
         if let Ok(mut current) = self.connection.try_lock() {
             current.take_if(|current| current.same_channel(&connection));
         }
@@ -183,7 +183,7 @@ fn mask_digits(text: &str) -> String {
     text.replace(char::is_numeric, "*")
 }
 
-fn tls(
+fn tls_connector(
     address: &str,
     authorities: &[CertificateDer<'_>],
 ) -> Result<(TlsConnector, ServerName<'static>), Box<dyn std::error::Error>> {
@@ -226,7 +226,7 @@ pub fn challenge_response(secret: &str, challenge: &str) -> String {
     hex::encode(mac.finalize().into_bytes())
 }
 
-/// Sends requests and dispatches responses, until the connection is lost, or is dropped with no request still waiting.
+/// Sends requests and dispatches responses, until the connection fails or the last request sender is dropped.
 async fn run_connection(
     mut lines: LineConnection,
     mut requests: mpsc::Receiver<LineRequest>,

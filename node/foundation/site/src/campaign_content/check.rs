@@ -33,7 +33,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// Checks `variable=value`.
+/// Checks that `text` has the form `variable=value` and that the variable is one of `known`.
 pub(super) fn check_variable_value<'n>(
     text: &Located<String>,
     known: impl Iterator<Item = &'n String> + Clone,
@@ -44,7 +44,7 @@ pub(super) fn check_variable_value<'n>(
     check_reference("question", name, &text.location, known.map(String::as_str))
 }
 
-fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> OperatorError {
+fn key_error(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> OperatorError {
     value_error(what, next, part.location_of(key))
 }
 
@@ -67,7 +67,7 @@ fn check_applicable_keys(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(),
     ];
     for (applies, keys, reason) in rules {
         if let Some(key) = keys.split(' ').find(|key| applies && part.key_location(key).is_some()) {
-            return Err(invalid(part, key, format!("`{key}` cannot be used {reason}"), "remove it"));
+            return Err(key_error(part, key, format!("`{key}` cannot be used {reason}"), "remove it"));
         }
     }
     Ok(())
@@ -76,7 +76,7 @@ fn check_applicable_keys(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(),
 fn check_variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let (content, base) = (&spec.content, &spec.content.creative);
     if let count @ (1 | 5..) = content.variants.len() {
-        return Err(invalid(part, "variants", format!("invalid number of variants: {count}"), "use two to four"));
+        return Err(key_error(part, "variants", format!("invalid number of variants: {count}"), "use two to four"));
     }
     for variant in &content.variants {
         let creative = &variant.creative;
@@ -88,7 +88,7 @@ fn check_variants(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Operat
         ];
         if let Some((key, _)) = overrides.iter().find(|(_, is_invalid)| *is_invalid) {
             let what = format!("variant {} overrides `{key}`, which the campaign does not have", variant.name);
-            return Err(invalid(part, "variants", what, "remove it from the variant"));
+            return Err(key_error(part, "variants", what, "remove it from the variant"));
         }
     }
     Ok(())
@@ -106,20 +106,21 @@ fn check_templates(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), Opera
                 Some(Some(name)) => format!("`{key}` uses the unknown variable `{name:.40}`"),
             };
             let next = format!("use {}, or add it to `fields`", known.join(", "));
-            return Err(invalid(part, if index == 0 { key } else { "variants" }, what, &next));
+            return Err(key_error(part, if index == 0 { key } else { "variants" }, what, &next));
         }
     }
     Ok(())
 }
 
-/// Replies and opt-outs belong to the account's client, so a text campaign must have the same one.
+/// Checks that an SMS or e-mail campaign has the same client as its sending account, because replies and opt-outs go to
+/// the account's client. Also checks `message_cost` against the client's spending limit.
 fn check_client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let Some((id, account)) = spec.content.account.as_ref().and_then(|id| site.accounts.get_key_value(id)) else {
         return Ok(());
     };
     let (key, client) = (id.medium().as_str(), site.client_of_campaign(spec));
     if let Some(owner) = site.client_of_queue(&account.queue).filter(|owner| Some(*owner) != client) {
-        return Err(invalid(
+        return Err(key_error(
             part,
             key,
             format!("account {id} belongs to client {owner}"),
@@ -128,13 +129,13 @@ fn check_client(site: &Site, spec: &CampaignSpec, part: &Part<'_, '_>) -> Result
     }
     let has_budget = client.and_then(|name| site.clients.get(name)).is_some_and(|client| client.limits.limits_cost());
     match (has_budget, spec.content.message_cost) {
-        (true, None) => Err(invalid(
+        (true, None) => Err(key_error(
             part,
             key,
             "the client has a spending limit, but messages have no cost".to_owned(),
             "set `message_cost`; \"0\" if they are free",
         )),
-        (false, Some(_)) if client.is_none() => Err(invalid(
+        (false, Some(_)) if client.is_none() => Err(key_error(
             part,
             "message_cost",
             "`message_cost` cannot be used without a client".to_owned(),

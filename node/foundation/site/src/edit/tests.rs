@@ -1,4 +1,4 @@
-//! Edits of a site with ranges, tables and imports, by an administrator and by supervisors.
+//! Tests for site edits by administrators and supervisors, on a site with ranges, extension tables and imports.
 
 use serde_json::json;
 use strowger_model::site::ExtensionSpec;
@@ -76,7 +76,7 @@ fn open_draft(parsed: &ParsedSite) -> Draft {
     draft
 }
 
-fn original() -> ParsedSite {
+fn original_site() -> ParsedSite {
     let people = "extension,password,name,voicemail,voicemail_pin\n2001,precious1,Ann,yes,4711\n2002,precious2,Bob,,\n";
     let files = Files::from([("people.csv".to_owned(), people.into())]);
     let spec = ExtensionSpec { name: Some("Cy".to_owned()), ..ExtensionSpec::default() };
@@ -84,12 +84,12 @@ fn original() -> ParsedSite {
     crate::read_with_imports("site.toml", SITE, &files, &imported).expect("valid")
 }
 
-/// Applies `OP SECTION NAME KEY=VALUE…`.
+/// Applies one edit, written as `OP SECTION NAME KEY=VALUE…`, and validates the resulting site.
 fn apply_edit(editor: &Editor, line: &str) -> Result<ParsedSite, OperatorError> {
     let tokens: Vec<&str> = line.split(' ').collect();
     let values: BTreeMap<_, _> = tokens.iter().filter_map(|token| token.split_once('=')).collect();
     let edit = json!({ "op": tokens[0], "section": tokens[1], "name": tokens[2], "values": values });
-    let mut draft = open_draft(&original());
+    let mut draft = open_draft(&original_site());
     let uploads = Files::from([("../new.wav".to_owned(), crate::tests::wav())]);
     editor.edit(&mut draft, &[serde_json::from_value(edit).expect("an edit")], &uploads)?;
     crate::read_with_imports("site.toml", &draft.text(), &draft.files, &draft.imported)
@@ -128,7 +128,7 @@ fn edit_changes_one_object_and_preserves_comments() {
         ("update tenant  records_days=30", "~ tenant t: records_days 180 → 30"),
     ] {
         let parsed = apply_edit(&admin_editor(), line).expect(line);
-        assert_eq!(difference(Some(&original().site), &parsed.site).lines.join("; "), diff);
+        assert_eq!(difference(Some(&original_site().site), &parsed.site).lines.join("; "), diff);
         for (_, comment) in SITE.lines().filter_map(|line| line.split_once('#')) {
             assert_eq!(parsed.text.matches(comment).count(), 1, "{line}: {}", parsed.text);
         }
@@ -190,7 +190,7 @@ fn supervisors_are_limited_to_their_scope() {
 
 #[test]
 fn supervisor_reads_and_rollbacks_are_scoped() {
-    let draft = open_draft(&original());
+    let draft = open_draft(&original_site());
     let mailboxes = Editor::default().list(&draft, 1, "mailbox", None).expect("permitted");
     assert_eq!(json!(mailboxes.objects), json!([{ "name": "2001", "values": {} }]));
     let queues = sales_supervisor().list(&draft, 1, "queue", None).expect("permitted");
@@ -202,7 +202,11 @@ fn supervisor_reads_and_rollbacks_are_scoped() {
         ("update tenant  records_days=30", false),
     ] {
         let active = open_draft(&apply_edit(&admin_editor(), line).expect(line));
-        assert_eq!(sales_supervisor().check_rollback(&active, open_draft(&original())).is_ok(), is_permitted, "{line}");
+        assert_eq!(
+            sales_supervisor().check_rollback(&active, open_draft(&original_site())).is_ok(),
+            is_permitted,
+            "{line}"
+        );
     }
 }
 
@@ -232,7 +236,7 @@ fn history_shows_only_what_the_editor_may_read() {
         ("update queue main ring_s=9", "~ queue main: ring_s 5 → 9", false),
         ("update mailbox 2001 pin=8642", "~ mailbox 2001: pin *** → ***", false),
     ] {
-        let drafts = [open_draft(&original()), open_draft(&apply_edit(&admin_editor(), line).expect("valid"))];
+        let drafts = [open_draft(&original_site()), open_draft(&apply_edit(&admin_editor(), line).expect("valid"))];
         let [all, scoped] = [admin_editor(), sales_supervisor()].map(|editor| {
             let [old, new] = drafts.each_ref().map(|draft| editor.settings(draft).expect("readable"));
             version_diff::changes(&old, &new)
@@ -242,7 +246,7 @@ fn history_shows_only_what_the_editor_may_read() {
     }
 }
 
-/// Uses only what is available to a form: the catalogue, and values as text.
+/// Uses only what a web form has available: the key catalogue, and values entered as text.
 #[test]
 fn every_section_can_be_listed_edited_removed_and_added() {
     use crate::reference::tests::{example, files};

@@ -31,7 +31,7 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
     let events = parse_events(parse_properties(bytes)?)?;
     let mut rules = events.iter().filter_map(|event| event.find("RRULE"));
     if let Some(rule) = rules.nth(limits::HOLIDAYS_MAX) {
-        return Err(too_many(rule.line));
+        return Err(too_many_holidays_error(rule.line));
     }
     let mut overridden = BTreeSet::new();
     for event in &events {
@@ -55,23 +55,23 @@ pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<D
                 dates.extend(start.series(1.day()).take(length).filter(|date| date.year() >= since));
             }
             if dates.len() > limits::HOLIDAYS_MAX {
-                return Err(too_many(event.line));
+                return Err(too_many_holidays_error(event.line));
             }
         }
     }
     Ok(dates)
 }
 
-fn too_many(line: u64) -> Error {
+fn too_many_holidays_error(line: u64) -> Error {
     Error::new("too many holidays", format!("use at most {} days", limits::HOLIDAYS_MAX)).at(line)
 }
 
-fn malformed(what: impl Into<String>, line: u64) -> Error {
+fn malformed_calendar_error(what: impl Into<String>, line: u64) -> Error {
     Error::new(what, "export the calendar again as an iCalendar (.ics) file").at(line)
 }
 
 fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
-    // Only ASCII is interpreted, so a fold within a UTF-8 sequence is harmless.
+    // Only ASCII is interpreted, so it is harmless if line folding splits a UTF-8 sequence.
     let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").to_ascii_uppercase();
     let mut lines: Vec<(u64, String)> = Vec::new();
     for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').split(['\n', '\r'])) {
@@ -87,7 +87,7 @@ fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
             is_quoted ^= char == '"';
             char == ':' && !is_quoted
         });
-        let (head, value) = parts.ok_or_else(|| malformed("expected NAME:VALUE", line))?;
+        let (head, value) = parts.ok_or_else(|| malformed_calendar_error("expected NAME:VALUE", line))?;
         let (name, parameters) = head.split_once(';').unwrap_or((head, ""));
         Ok(Property {
             line,
@@ -114,10 +114,10 @@ fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
             | ("VCALENDAR", "BEGIN", "VTIMEZONE")
             | ("VTIMEZONE", "BEGIN", "STANDARD" | "DAYLIGHT")
             | ("VEVENT", "BEGIN", "VALARM") => open.push(property),
-            ("", ..) => return Err(malformed("expected BEGIN:VCALENDAR", line)),
+            ("", ..) => return Err(malformed_calendar_error("expected BEGIN:VCALENDAR", line)),
             (_, "END", name) if name == parent => drop(open.pop()),
             (_, "END", _) | ("VEVENT", "BEGIN", "VEVENT") => {
-                return Err(malformed(format!("expected END:{parent}"), line));
+                return Err(malformed_calendar_error(format!("expected END:{parent}"), line));
             }
             (_, "BEGIN" | "EXRULE", _) | (_, "METHOD", "CANCEL") => {
                 return Err(property.unsupported("remove it"));
@@ -127,7 +127,7 @@ fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
                     continue;
                 };
                 if ["DTSTART", "DTEND", "DURATION", "RRULE"].contains(&name) && event.find(name).is_some() {
-                    return Err(malformed(format!("duplicate {name}"), line));
+                    return Err(malformed_calendar_error(format!("duplicate {name}"), line));
                 }
                 event.properties.push(property);
             }
@@ -135,8 +135,8 @@ fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
         }
     }
     match open.last() {
-        Some(begin) => Err(malformed(format!("END:{} is missing", begin.value), begin.line)),
-        None if events.is_empty() => Err(malformed("the calendar has no events", 1)),
+        Some(begin) => Err(malformed_calendar_error(format!("END:{} is missing", begin.value), begin.line)),
+        None if events.is_empty() => Err(malformed_calendar_error("the calendar has no events", 1)),
         None => Ok(events),
     }
 }
@@ -164,7 +164,7 @@ impl Event {
             }
         };
         if days > limits::HOLIDAYS_MAX {
-            return Err(too_many(self.line));
+            return Err(too_many_holidays_error(self.line));
         }
         Ok(days.max(1))
     }
@@ -188,7 +188,8 @@ impl Event {
 }
 
 impl Property {
-    /// Accepts a midnight time, since Microsoft Exchange writes all-day events as local midnight to midnight.
+    /// Parses a date. A time of midnight is accepted, since Microsoft Exchange writes all-day events as running from
+    /// local midnight to midnight.
     fn date(&self, text: &str) -> Result<Date, Error> {
         let text = text.strip_suffix("T000000").unwrap_or(text);
         if text.contains('T') {

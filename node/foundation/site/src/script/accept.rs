@@ -31,7 +31,7 @@ pub(super) fn parse(text: Option<&Located<String>>, digits: &DigitRule) -> Resul
     text.value.split(',').map(range).collect()
 }
 
-/// The valid answers, to follow the variable's name in a description.
+/// Formats the accepted answers as a suffix for a step description, such as ` (accept 1-5,9)`.
 pub(crate) fn suffix(collect: &CollectSpec) -> String {
     if collect.accept.is_empty() {
         return String::new();
@@ -46,7 +46,7 @@ pub(crate) fn apply_survey_defaults(site: &mut Site) {
     for (name, index, _) in unrestricted_questions(site) {
         let steps = site.flows.get_mut(&name).and_then(|flow| flow.steps.get_mut(index..));
         if let Some([FlowStep::Collect(collect), rest @ ..]) = steps {
-            collect.accept = super::inferred_choices::answers(collect, rest);
+            collect.accept = super::inferred_choices::infer_answers(collect, rest);
         }
     }
 }

@@ -9,18 +9,20 @@ use strowger_model::site::{CollectSpec, DigitRule, FlowStep, IvrTarget};
 
 const ENGLISH_NUMBERS: &str = "zero one two three four five six seven eight nine ten";
 const CHINESE_NUMBERS: &str = "零 一 二 三 四 五 六 七 八 九 十";
-const PRESS: &str = "press dial enter choose select 按";
-const RANGE: &str = "to through - – ~ 到 至";
-const OR: &str = "or 或";
+const PRESS_WORDS: &str = "press dial enter choose select 按";
+const RANGE_WORDS: &str = "to through - – ~ 到 至";
+const OR_WORDS: &str = "or 或";
 /// A number followed by one of these is not a DTMF choice.
-const UNITS: &str = "minutes hours day days week weeks month months year years times digit digits % 天 周 个 年 岁 位";
-/// These mark a question about a quantity, in which numbers are choices only after an instruction to press them.
-const QUANTITY: &str = "many old number 少 几";
+const UNIT_WORDS: &str =
+    "minutes hours day days week weeks month months year years times digit digits % 天 周 个 年 岁 位";
+/// Words that mark a question about a quantity. In such a question, numbers count as choices only if the caller is told
+/// to press them.
+const QUANTITY_WORDS: &str = "many old number 少 几";
 /// Phrases that mark a list of choices as incomplete.
 const OPEN_ENDED: [&str; 5] = ["so on", "etc.", "other key", "类推", "其他键"];
 
 /// The valid answers to `collect`, which is followed by the steps in `rest`; empty if they cannot be inferred.
-pub(super) fn answers(collect: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
+pub(super) fn infer_answers(collect: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
     let DigitRule::Any { max, into, .. } = &collect.digits else {
         return Vec::new();
     };
@@ -59,7 +61,7 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
     if OPEN_ENDED.iter().any(|phrase| text.contains(phrase)) {
         return None;
     }
-    let is_quantity = has_any(&tokens(&text), QUANTITY);
+    let is_quantity = has_any(&tokens(&text), QUANTITY_WORDS);
     let (mut choices, mut is_exact, mut lists_choices) = (BTreeSet::new(), false, false);
     for sentence in text.split(['.', '?', '!', '。', '？', '！']) {
         let words = tokens(sentence);
@@ -68,15 +70,15 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
         for (&(start, low), &(end, high)) in numbers.iter().zip(numbers.iter().skip(1)) {
             let connector = &words[end - 1..end];
             let is_range =
-                has_any(connector, RANGE) || has_any(connector, "and") && has_any(&words[..start], "between");
+                has_any(connector, RANGE_WORDS) || has_any(connector, "and") && has_any(&words[..start], "between");
             if is_range {
                 found.extend(low.min(high)..=low.max(high).min(max));
             }
-            is_explicit |= low <= max && (is_range || end == start + 2 && has_any(connector, OR));
+            is_explicit |= low <= max && (is_range || end == start + 2 && has_any(connector, OR_WORDS));
         }
         let has_label = numbers.iter().any(|(at, _)| is_followed_by(&words, *at, "for is means"));
         lists_choices |=
-            has_any(&words, PRESS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
+            has_any(&words, PRESS_WORDS) || has_any(&words, "scale") || !is_quantity && (is_explicit || has_label);
         if lists_choices {
             choices.extend(found);
             choices.extend(numbers.iter().map(|(_, key)| *key).filter(|key| *key <= max));
@@ -87,11 +89,12 @@ fn stated_choices(text: &str, max: u32) -> Option<BTreeSet<u32>> {
     if is_exact || choices.contains(&1) && choices.contains(&2) {
         return (low < high).then_some(choices);
     }
-    // "1 for poor, 5 for excellent" names only the ends of a scale.
+    // A prompt such as "1 for poor, 5 for excellent" names only the ends of a scale, so accept the whole range.
     (low < high && low <= 1).then(|| (low..=high).collect())
 }
 
-/// Runs of ASCII letters or digits, and every other character alone.
+/// Splits text into tokens: each run of ASCII letters and digits is one token, and so is every other non-whitespace
+/// character.
 fn tokens(text: &str) -> Vec<String> {
     let chars: Vec<char> = text.chars().collect();
     let runs = chars.chunk_by(|c, next| c.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
@@ -99,7 +102,7 @@ fn tokens(text: &str) -> Vec<String> {
 }
 
 fn number_at(words: &[String], at: usize) -> Option<u32> {
-    let word = words.get(at).filter(|_| !is_followed_by(words, at, UNITS))?;
+    let word = words.get(at).filter(|_| !is_followed_by(words, at, UNIT_WORDS))?;
     let position =
         |names: &str| (0..).zip(names.split(' ')).find_map(|(number, name)| (name == word).then_some(number));
     // Chinese numerals also occur within ordinary words, such as 一般.
@@ -145,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn branches_count_only_if_they_cover_the_answers() {
+    fn choices_are_inferred_from_branches_only_if_exhaustive() {
         let collect = CollectSpec {
             prompt: Default::default(),
             digits: DigitRule::Any { min: 1, max: 1, into: "q".to_owned() },
@@ -155,8 +158,9 @@ mod tests {
             otherwise: IvrTarget::HangUp,
         };
         let when = |is: &str, go| FlowStep::When { name: "q".to_owned(), is: is.to_owned(), go };
-        let offered =
-            |second, last| answers(&collect, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)]);
+        let offered = |second, last| {
+            infer_answers(&collect, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)])
+        };
         assert_eq!(offered(IvrTarget::Repeat, IvrTarget::HangUp), [(1, 2)]);
         assert!(offered(IvrTarget::Back, IvrTarget::HangUp).is_empty(), "only low scores branch");
         assert!(offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(), "other answers continue the flow");

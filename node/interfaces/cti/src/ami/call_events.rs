@@ -11,7 +11,7 @@ use strowger_model::ids::LegId;
 use strowger_model::pbx::transfer::{Transfer, TransferProgress};
 use strowger_model::time::TimeMs;
 
-use self::dial::{begin_dial, dial_application, new_account_code};
+use self::dial::{begin_dial, emit_dial_application, emit_new_account_code};
 use super::cause::{UNDEFINED, cause_text, hangup_cause};
 use super::channel::{
     ACCOUNT_CODE, Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find, live_channels,
@@ -53,7 +53,7 @@ pub(super) fn translate(update: &Update, events: &mut Events) {
     for transition in &transitions {
         transition.emit_hangup_requests(events);
         let is_transfer = transition.emit_transfer(events).is_some();
-        transition.agent_complete(is_transfer, events);
+        transition.emit_agent_complete(is_transfer, events);
         transition.leave_bridge(events);
         transition.emit_dial_times(events);
     }
@@ -74,7 +74,7 @@ impl<'u> Transition<'u> {
         };
         for channel in new.iter().filter(|channel| !is_dialled(channel)) {
             events.begin_call(self.after.id);
-            new_channel(*channel, events);
+            emit_new_channel(*channel, events);
         }
         self.emit_variables(events);
         let ended: Vec<Channel<'u>> = self
@@ -94,10 +94,10 @@ impl<'u> Transition<'u> {
             }
         }
         self.join_queue(events);
-        dial_application(&new, events);
+        emit_dial_application(&new, events);
         for channel in new.iter().copied().filter(|channel| channel.leg.is_outgoing) {
             if is_dialled(&channel) {
-                new_channel(channel, events);
+                emit_new_channel(channel, events);
             }
             begin_dial(channel, events);
             if !channel.is_ringing() {
@@ -105,11 +105,11 @@ impl<'u> Transition<'u> {
             }
         }
         self.emit_identity_changes(events);
-        self.agent_connect(events);
+        self.emit_agent_connect(events);
         self.enter_bridge(events);
         self.emit_holds(events);
         for channel in self.continuing().chain(new).filter(|channel| !self.live_after.contains_key(&channel.leg.id)) {
-            hang_up(channel, events);
+            emit_hangup(channel, events);
         }
     }
 
@@ -148,7 +148,8 @@ impl<'u> Transition<'u> {
         self.before.into_iter().flat_map(live_channels).map(move |old| self.current(old))
     }
 
-    /// A rejected call begins and ends within one log entry.
+    /// Whether the channel first appears in this update. This includes a rejected call, which begins and ends within
+    /// one log entry.
     fn is_new(&self, channel: Channel<'_>) -> bool {
         let id = channel.leg.id;
         let is_transient = channel.row.started_at == self.at
@@ -162,7 +163,7 @@ impl<'u> Transition<'u> {
             return;
         };
         if self.before.and_then(main_channel).is_none() {
-            set_variable(channel, "STROWGER_CALL", self.after.id, events);
+            emit_var_set(channel, "STROWGER_CALL", self.after.id, events);
         }
         let old = self.before.filter(|call| main_channel(call).is_some()).map(variables).unwrap_or_default();
         let mut new = variables(self.after);
@@ -173,7 +174,7 @@ impl<'u> Transition<'u> {
             if name == RECORDING && !value.is_empty() {
                 emit_application(channel, "MixMonitor", value, events);
             }
-            set_variable(channel, name, value, events);
+            emit_var_set(channel, name, value, events);
         }
     }
 
@@ -189,9 +190,9 @@ impl<'u> Transition<'u> {
         };
         if matches!(after.row.ending, Some((Disposition::Abandoned, _))) {
             let dialled_s = self.at.since(caller.leg.started_at) / 1_000;
-            set_variable(caller, "DIALEDTIME", dialled_s, events);
-            set_variable(caller, "ANSWEREDTIME", 0, events);
-            set_variable(caller, "ABANDONED", "TRUE", events);
+            emit_var_set(caller, "DIALEDTIME", dialled_s, events);
+            emit_var_set(caller, "ANSWEREDTIME", 0, events);
+            emit_var_set(caller, "ABANDONED", "TRUE", events);
             events
                 .add_for(Class::Agent, "QueueCallerAbandon", caller)
                 .put("Queue", &queue_entry.queue)
@@ -220,7 +221,7 @@ impl<'u> Transition<'u> {
         Some(())
     }
 
-    fn agent_connect(&self, events: &mut Events) {
+    fn emit_agent_connect(&self, events: &mut Events) {
         for agent in channels_not_in(&self.new_bridge, &self.old_bridge) {
             if let Some(mut event) = agent_event("AgentConnect", agent, events) {
                 let answered_at = agent.row.answered_at.unwrap_or(self.at);
@@ -231,7 +232,7 @@ impl<'u> Transition<'u> {
         }
     }
 
-    fn agent_complete(&self, is_transfer: bool, events: &mut Events) {
+    fn emit_agent_complete(&self, is_transfer: bool, events: &mut Events) {
         let has_caller_left =
             channels(self.after).next().is_some_and(|caller| !caller.leg.is_live() && caller.cleared_with().is_none());
         let reason = match (is_transfer, has_caller_left) {
@@ -289,7 +290,7 @@ impl<'u> Transition<'u> {
                 .put("Context", INTERNAL)
                 .put("Extension", &self.after.transferred_to);
         } else if !self.after.row.is_over() {
-            // Of two merged calls, the one that continues reports it.
+            // An attended transfer merges two calls; only the surviving call emits the event.
             let mut consult =
                 self.live_before.values().copied().filter(|channel| Some(channel.call.id) == transfer.consult);
             let second =
@@ -314,7 +315,7 @@ impl<'u> Transition<'u> {
     }
 }
 
-fn new_channel(channel: Channel<'_>, events: &mut Events) {
+fn emit_new_channel(channel: Channel<'_>, events: &mut Events) {
     // Connectors recognise a dialled channel by the extension `s`.
     let fresh = match channel.leg.is_outgoing {
         true => Channel { exten: "s", ..channel.with_state(ChannelState::Down) },
@@ -322,7 +323,7 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
     };
     events.add_for(Class::Call, "Newchannel", fresh);
     if channel.call.variables.contains_key(ACCOUNT_CODE) {
-        new_account_code(fresh, "", events);
+        emit_new_account_code(fresh, "", events);
     }
 }
 
@@ -334,11 +335,11 @@ fn emit_application(channel: Channel<'_>, name: &str, argument: &str, events: &m
         .put("AppData", argument);
 }
 
-fn set_variable(channel: Channel<'_>, name: &str, value: impl Display, events: &mut Events) {
+fn emit_var_set(channel: Channel<'_>, name: &str, value: impl Display, events: &mut Events) {
     events.add_for(Class::Dialplan, "VarSet", channel).put("Variable", name).put("Value", value);
 }
 
-fn hang_up(channel: Channel<'_>, events: &mut Events) {
+fn emit_hangup(channel: Channel<'_>, events: &mut Events) {
     let cause = hangup_cause(channel);
     events.end_setup(channel.call.id);
     // Asterisk sends this when a channel's dialplan ends.

@@ -1,5 +1,5 @@
-//! Writes batches of events to a session. A batch is rendered once per dialplan and filtered once per selection; the
-//! sessions of an audience write the same bytes.
+//! Writes batches of events to a session. Sessions with the same role and scope share the rendered text: each batch is
+//! rendered once per dialplan, and filtered once per distinct set of filters.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,7 +28,7 @@ pub(crate) struct Rendered {
 pub(super) struct Delivery {
     dialplan: Dialplan,
     window_start: Instant,
-    /// Setup gaps taken in the current one-second window.
+    /// Number of [`limits::SETUP_GAP`] delays requested in the current one-second window.
     gaps: usize,
 }
 
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_share_the_setup_gaps() {
+    fn setup_gap_budget_is_divided_among_sessions() {
         for (sessions, expected) in [(1, 10), (20, 2), (200, 1)] {
             let mut delivery = Delivery::for_user(None);
             let gaps = (0..100).take_while(|_| delivery.take_gap(sessions));

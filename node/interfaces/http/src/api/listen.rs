@@ -239,12 +239,12 @@ struct Slot {
     pool: SlotPool,
 }
 
-/// A connection's share of the connection limits, in the extensions of each request.
+/// A handle to the connection's slot, stored in the extensions of each request.
 #[derive(Clone, Debug)]
 pub struct ConnectionSlot(Arc<Mutex<Option<Slot>>>);
 
 impl ConnectionSlot {
-    /// Stops counting a connection that another limit now covers.
+    /// Releases the slot early, for a connection that now counts against a different limit.
     pub fn release(&self) {
         *self.0.lock() = None;
     }
@@ -293,7 +293,7 @@ impl SlotTable {
             return Some(slot);
         }
         // A client connecting to one of its own host's addresses uses that address as its source.
-        let is_same_host = stream.local_addr().is_ok_and(|is_same_host| is_same_host.ip() == peer.ip());
+        let is_same_host = stream.local_addr().is_ok_and(|addr| addr.ip() == peer.ip());
         let is_local = is_same_host || source.is_loopback();
         let reserved = is_local.then(|| Arc::clone(&self.reserved).try_acquire_owned());
         Some(Slot {
@@ -615,7 +615,8 @@ mod tests {
         let listener_limits = ListenerLimits { connections: 4, per_source: 3, per_token: 2, ..GENEROUS };
         let server = TestServer::new(listener_limits, Router::new().route("/", get(authenticate))).await;
         let mut held = Vec::new();
-        // The fifth comes from an address at its limit, and the sixth when all slots are taken.
+        // The fifth connection comes from an address that is at its limit, and the sixth arrives when all slots are
+        // taken.
         for host in [2, 2, 2, 3, 2, 4] {
             let mut client = server.client_at(host).await;
             assert!(send_request(&mut client).await.starts_with(STATUS_OK), "{host}");

@@ -36,14 +36,14 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     let lines: Vec<&str> = operation.doc.iter().map(|line| line.trim()).collect();
     let doc = lines.join("\n");
     let mut entry = match doc.split_once("\n\n") {
-        Some((summary, document)) => json!({"summary": summary, "description": document}),
+        Some((summary, description)) => json!({"summary": summary, "description": description}),
         None => json!({"summary": doc}),
     };
     let mut parameters = Vec::new();
-    for (name, schema, document) in operation.parameters {
+    for (name, schema, description) in operation.parameters {
         let mut parameter = json!({"name": name, "in": "path", "required": true, "schema": schema(components)});
-        if !document.is_empty() {
-            parameter["description"] = json!(document);
+        if !description.is_empty() {
+            parameter["description"] = json!(description);
         }
         parameters.push(parameter);
     }
@@ -58,7 +58,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     }
     let responses = &mut entry["responses"];
     responses["200"] = match operation.response {
-        Content::File(_, document) => json!({"description": document}),
+        Content::File(_, description) => json!({"description": description}),
         Content::Unspecified | Content::Json(_) | Content::List(_) => json!({}),
     };
     if let Some(content) = content(operation.response, components) {
@@ -118,7 +118,7 @@ mod tests {
         }
     }
 
-    /// The commands of a conversation, which their route authorises as a whole.
+    /// The conversation command types. They are authorised through their shared route, not individually.
     fn conversation_commands(document: &Value) -> Vec<String> {
         let mut found = Vec::new();
         collect_types(&document["components"]["schemas"]["ConversationCommand"], &mut found);
@@ -149,7 +149,7 @@ mod tests {
             let uses = markers.iter().flat_map(|marker| file.text.split(*marker).skip(1));
             for rest in uses {
                 let command = rest.split('\'').next().unwrap_or_default();
-                // The types of an input field, an autosave and a blob.
+                // These are not commands, but the types of an input field, an autosave and a blob.
                 if matches!(command, "date" | "draft") || command.contains('/') {
                     continue;
                 }

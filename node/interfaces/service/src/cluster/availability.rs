@@ -44,10 +44,11 @@ impl NodeContext {
     pub fn unavailable(&self) -> ApiError {
         let state = self.cluster.unavailable().unwrap_or(Unavailable::Installing);
         let what = format!("{} is {state}", NodeId(self.cluster.node()));
-        ApiError::new(code::UNAVAILABLE, what, format!("use another node; {}", advice(&state)))
+        ApiError::new(code::UNAVAILABLE, what, format!("use another node; {}", remedy_for_unavailable(&state)))
     }
 
-    /// Runs `work` while the rows are complete. Otherwise it is dropped, and so is a result that it has just produced.
+    /// Runs `work` while this node's data is complete. If the node becomes unavailable, `work` is cancelled and any
+    /// result that it has just produced is discarded.
     pub async fn while_available<T>(&self, work: impl Future<Output = T>) -> Result<T, ApiError> {
         let guard = self.cluster.read_guard();
         tokio::select! {
@@ -60,7 +61,7 @@ impl NodeContext {
         Err(self.unavailable())
     }
 
-    /// Like [`NodeContext::spawn`], for a job that acts on what it reads. See [`NodeContext::run_job`].
+    /// Like [`NodeContext::spawn`], for a job that must not act on incomplete data. See [`NodeContext::run_job`].
     pub fn spawn_job<F>(self: &Arc<Self>, name: &'static str, start: impl Fn(Arc<Self>) -> F + Send + Sync + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -72,8 +73,8 @@ impl NodeContext {
         });
     }
 
-    /// Runs a job until it returns. Incomplete rows or a failed read stop it like a crash, and it is restarted when the
-    /// rows are complete again.
+    /// Runs a job until it returns. The job is cancelled if this node's data becomes incomplete or a read fails, and is
+    /// restarted once the node is available again.
     pub async fn run_job<F: Future<Output = ()>>(self: Arc<Self>, name: &'static str, start: impl Fn(Arc<Self>) -> F) {
         loop {
             let mut job = Box::pin(start(Arc::clone(&self)));
@@ -109,7 +110,7 @@ impl NodeContext {
     /// Adds a finding for each unavailable node, and corrects the findings that report it as down.
     pub(crate) fn add_unavailable(&self, findings: &mut Vec<Finding>) {
         for (node, state) in self.cluster.unavailable_nodes() {
-            let (node, next) = (NodeId(node).to_string(), advice(&state));
+            let (node, next) = (NodeId(node).to_string(), remedy_for_unavailable(&state));
             let is_down = |finding: &Finding| finding.code == code::NODE_DOWN && finding.about == node;
             if let Unavailable::Fenced { code, cause } = &state {
                 if let Some(down) = findings.iter_mut().find(|finding| is_down(finding)) {
@@ -129,7 +130,7 @@ impl NodeContext {
     }
 }
 
-fn advice(state: &Unavailable) -> &'static str {
+fn remedy_for_unavailable(state: &Unavailable) -> &'static str {
     if let Unavailable::Fenced { code, .. } = state {
         return remedy(code).unwrap_or("check the node's log, and run `strowger explain` with the error code");
     }

@@ -18,7 +18,7 @@ const UPLOADS_MAX: usize = 16;
 /// Concurrent uploads per address, so that one slow sender cannot lock the others out.
 const UPLOADS_PER_ADDRESS: usize = 4;
 
-/// A limit, which is also the permitted burst.
+/// A rate limit. Its value is also the permitted burst size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rate {
     /// Messages, connections and downloads per minute.
@@ -56,11 +56,11 @@ impl ChatLimits {
         let (mut connections, source) = (self.connections.lock(), source_of(address));
         let per_node = fd_limit::fd_budget().chat;
         if connections.values().sum::<usize>() >= per_node {
-            return Err(exceeded(&format!("{per_node} connections per node")));
+            return Err(limit_exceeded_error(&format!("{per_node} connections per node")));
         }
         let count = connections.entry(source).or_default();
         if *count >= per_address {
-            return Err(exceeded(&format!("{per_address} connections per address")));
+            return Err(limit_exceeded_error(&format!("{per_address} connections per address")));
         }
         *count += 1;
         Ok(ChatPermit(Arc::clone(&self.connections), source))
@@ -74,7 +74,7 @@ impl ChatLimits {
         let (mut uploads, source) = (self.uploads.lock(), source_of(address));
         let from_source = uploads.values().filter(|other| **other == source).count();
         if uploads.len() >= UPLOADS_MAX || from_source >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat) {
-            return Err(exceeded("concurrent uploads"));
+            return Err(limit_exceeded_error("concurrent uploads"));
         }
         uploads.insert(chat, source);
         Ok(UploadPermit(self, chat))
@@ -97,7 +97,7 @@ impl ChatLimits {
         if buckets.has_capacity(&source, limit, now) && buckets.add(source, limit, now) {
             return Ok(());
         }
-        Err(exceeded(&format!("{limit} {unit}")))
+        Err(limit_exceeded_error(&format!("{limit} {unit}")))
     }
 }
 
@@ -116,6 +116,6 @@ impl Drop for UploadPermit<'_> {
     }
 }
 
-fn exceeded(limit: &str) -> OperatorError {
+fn limit_exceeded_error(limit: &str) -> OperatorError {
     OperatorError::new(code::CHAT_RATE_LIMIT, format!("the chat's limit of {limit} is reached"), "try again later")
 }

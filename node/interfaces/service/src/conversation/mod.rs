@@ -1,6 +1,7 @@
-//! Conversations, for channels and HTTP routes. A change returns once it is committed and readable on this node.
+//! Conversation operations shared by the channel connectors and the HTTP routes. Each change returns once it is
+//! committed and readable on this node.
 //!
-//! [`code::MESSAGE_LIMIT`] is permanent. After any other error, a channel must not acknowledge the message.
+//! [`code::MESSAGE_LIMIT`] is a permanent failure. After any other error, a channel must not acknowledge the message.
 
 pub mod attachment_sync;
 pub mod chat_limits;
@@ -101,8 +102,8 @@ pub async fn set_mail_import(context: &NodeContext, account: &AccountId, import:
     propose(context, Change::MailImport(account.clone(), Box::new(import))).await.map(drop)
 }
 
-/// Claims the messages that are due. One that is not settled within `lease` becomes unknown, or with `resend` is
-/// claimed again.
+/// Claims the outbound messages that are due. If a message's result is not committed within `lease`, its status becomes
+/// unknown or, with `resend`, it can be claimed again.
 pub async fn claim(
     context: &NodeContext,
     account: &AccountId,
@@ -148,7 +149,8 @@ pub async fn conversation(context: &NodeContext, id: InteractionId) -> Result<Co
         .ok_or_else(|| ApiError::not_found(format!("interaction {id}")))
 }
 
-/// The messages after a sequence number, including internal notes. Large ones shorten the page.
+/// The messages after a sequence number, including internal notes. Fewer than `limit` are returned if their total size
+/// reaches `PAGE_BYTES`.
 pub async fn messages(
     context: &NodeContext,
     id: InteractionId,
@@ -176,7 +178,7 @@ pub async fn wait_readable(context: &NodeContext, index: u64) {
     let _ = timeout(limits::APPLY_WAIT, applied.wait_for(|applied| *applied >= index)).await;
 }
 
-pub fn too_large(what: String) -> ApiError {
+pub fn message_too_large_error(what: String) -> ApiError {
     ApiError::new(code::MESSAGE_LIMIT, what, "shorten the message, or split it")
 }
 
@@ -195,7 +197,7 @@ fn require_disk_space(context: &NodeContext) -> Result<(), ApiError> {
 
 /// Commits any conversation change; prefer the dedicated functions above.
 pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, ApiError> {
-    change.check().map_err(too_large)?;
+    change.check().map_err(message_too_large_error)?;
     if !context.state.read().has_level(2) {
         return Err(ApiError::new(code::REFUSED, "conversations require feature level 2", "upgrade all nodes first"));
     }

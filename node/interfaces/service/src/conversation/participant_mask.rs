@@ -19,7 +19,7 @@ pub struct ParticipantMask {
 }
 
 impl ParticipantMask {
-    /// The mask of a role with this privacy level. It is empty on other channels.
+    /// The mask for a role with this privacy level. It is empty for channels other than e-mail.
     pub fn new(rows: &dyn RowsRead, row: &ConversationRow, level: PrivacyLevel) -> Self {
         if level == PrivacyLevel::Full || row.medium() != Medium::Email {
             return Self::default();
@@ -29,7 +29,7 @@ impl ParticipantMask {
         let mut names = BTreeSet::new();
         if level == PrivacyLevel::Hidden {
             names.insert((row.party.name.clone(), row.party.address.to_lowercase()));
-            for message in participants::recent(rows, row) {
+            for message in participants::recent_messages(rows, row) {
                 let envelope = *message.content.envelope;
                 names.insert((envelope.from_name, envelope.from.to_lowercase()));
             }

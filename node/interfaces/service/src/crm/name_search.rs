@@ -40,7 +40,7 @@ pub fn by_name(
     limit: usize,
 ) -> Vec<Customer> {
     let prefixes = stored_spellings(rows, tenant, query);
-    // Several words of a name may match: the customer is listed at the first of them.
+    // A customer has one index key per word of the name. List the customer only at the first key that matches.
     let position = |customer: &Customer| {
         let keys = keys::by_names(tenant, &customer.profile.name, &customer.profile.id);
         keys.into_iter().find(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
@@ -83,7 +83,7 @@ fn stored_spellings(rows: &dyn RowsRead, tenant: &TenantId, query: &str) -> Vec<
             spellings.push(prefix);
             continue;
         }
-        // One seek rules out all candidates before the key that it finds.
+        // A seek returns the next existing key, so candidates that sort before that key need no seek of their own.
         let mut next_key: Vec<u8> = Vec::new();
         for (c, remainder) in candidates(&rest) {
             let mut longer = prefix.clone();
@@ -105,7 +105,7 @@ fn stored_spellings(rows: &dyn RowsRead, tenant: &TenantId, query: &str) -> Vec<
 /// The characters that can start a match of a folded query, each with the rest of the query.
 fn candidates(query: &[char]) -> BTreeMap<char, Vec<char>> {
     let variants = query.first().and_then(|first| VARIANTS.get(first));
-    let chars = leading(query).chain(variants.into_iter().flatten().copied());
+    let chars = leading_chars(query).chain(variants.into_iter().flatten().copied());
     let chars = chars.chain([DOT_ABOVE]);
     chars.filter_map(|c| Some((c, consume(query, c)?))).collect()
 }
@@ -114,18 +114,18 @@ fn candidates(query: &[char]) -> BTreeMap<char, Vec<char>> {
 fn consume(query: &[char], c: char) -> Option<Vec<char>> {
     let mut rest = query.to_vec();
     for part in fold(c) {
-        // A query may end within ß or a ligature.
+        // A query may end partway through the expansion of ß or a ligature.
         if rest.is_empty() && part.is_ascii() {
             break;
         }
-        let index = leading(&rest).position(|next| next == part)?;
+        let index = leading_chars(&rest).position(|next| next == part)?;
         rest.remove(index);
     }
     Some(rest)
 }
 
 /// The next character, or the next combining marks, which may be stored in any order.
-fn leading(query: &[char]) -> impl Iterator<Item = char> {
+fn leading_chars(query: &[char]) -> impl Iterator<Item = char> {
     // No script stacks more marks on a letter; the limit bounds the work for a junk query.
     const MARKS_MAX: usize = 4;
     let marks = query.iter().take(MARKS_MAX).take_while(|c| canonical_combining_class(**c) != 0);

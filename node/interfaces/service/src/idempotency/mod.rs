@@ -1,7 +1,8 @@
-//! Runs a write at most once per `Idempotency-Key`.
+//! Runs a write request at most once per `Idempotency-Key`.
 //!
-//! Each command is journalled in its own commit, and the response in a last one. A retry that finds no response runs the
-//! handler again, and the state machine replays the journalled replies. No node holds a lock, so none has to time out.
+//! Each command of the request is journalled when it is committed, and a final commit stores the response. A retry that
+//! finds no stored response runs the handler again, and the state machine returns the journalled replies instead of
+//! reapplying the commands. No node holds a lock on the key, so there is no lock timeout to wait for.
 
 mod attempt;
 mod key;
@@ -42,7 +43,7 @@ pub fn window_ms(context: &NodeContext) -> Option<u64> {
     state.has_level(3).then_some(active_ms.min(IDEMPOTENCY_MS))
 }
 
-/// The row of a key, at least as recent as the state in memory.
+/// Reads the row of an idempotency key, after waiting for the store to catch up with the in-memory state.
 pub async fn lookup(context: &NodeContext, key: RequestKey) -> Result<Option<IdempotencyRow>, ApiError> {
     let index = context.state.read().meta.index;
     wait_readable(context, index).await;
@@ -107,7 +108,7 @@ impl KeyedWrite<'_> {
         }
         let is_erased = row.steps.iter().any(|step| step.reply.is_none());
         if is_erased || row.steps.is_empty() || matches!(row.status, Some(400..)) {
-            return Err(response::unavailable(row));
+            return Err(response::response_gone_error(row));
         }
         self.attempt(row.request, Some(row)).await
     }
@@ -148,18 +149,19 @@ impl KeyedWrite<'_> {
         self.unless_superseded(response).await
     }
 
-    /// The response to a resumed request. The rerun's checks already see the request's own change, so their failure is
-    /// not the request's result.
+    /// The response to a resumed request. When the handler runs again, its validation sees the change that the first
+    /// attempt committed and may fail, so such an error is not returned as the result.
     fn resumed_response(&self, row: &IdempotencyRow, rerun: Response) -> Result<Response, ApiError> {
         let checkpoint = self.key.open::<Checkpoint>(row.checkpoint.as_ref());
         match checkpoint.and_then(|checkpoint| checkpoint.response) {
-            Some(body) => Ok(response::prepared(body, row, rerun)),
+            Some(body) => Ok(response::from_checkpoint(body, row, rerun)),
             None if rerun.status().is_success() => Ok(rerun),
-            None => Err(response::unavailable(row)),
+            None => Err(response::response_gone_error(row)),
         }
     }
 
-    /// Stores the response. It is valid even if that fails, since a retry resumes from the journal.
+    /// Stores the response under the key. If that fails, the response can still be returned, since a retry resumes from
+    /// the journal.
     async fn complete(
         &self,
         request: KeyedRequest,
@@ -192,8 +194,8 @@ impl KeyedWrite<'_> {
         }
     }
 
-    /// Returns the response only if the key is still unused: a handler that committed nothing may have seen a
-    /// concurrent attempt's change.
+    /// Returns the response only if the key is still unused. Otherwise a concurrent attempt has committed, and this
+    /// response may reflect that attempt's change.
     async fn unless_superseded(&self, response: Response) -> Result<Option<Response>, ApiError> {
         Ok(lookup(self.context, self.key).await?.is_none().then_some(response))
     }

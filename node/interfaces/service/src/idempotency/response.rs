@@ -52,8 +52,9 @@ impl IntoResponse for StoredResponse {
     }
 }
 
-/// The response from a checkpoint, with the caching and masking that the route has given to `rerun`.
-pub(super) fn prepared(mut body: Value, row: &IdempotencyRow, rerun: Response) -> Response {
+/// Builds the response from a checkpointed body. Its headers and extensions come from `rerun`, so that the route's
+/// caching and masking rules still apply.
+pub(super) fn from_checkpoint(mut body: Value, row: &IdempotencyRow, rerun: Response) -> Response {
     if let Some(fields) = body.as_object_mut()
         && let Some(Reply::Call { call, .. } | Reply::Task(TaskReply::Started { call, .. })) =
             row.steps.last().and_then(|step| step.reply.as_ref())
@@ -66,7 +67,7 @@ pub(super) fn prepared(mut body: Value, row: &IdempotencyRow, rerun: Response) -
 }
 
 /// The error for a request that has run, but whose response cannot be reproduced.
-pub(super) fn unavailable(row: &IdempotencyRow) -> ApiError {
+pub(super) fn response_gone_error(row: &IdempotencyRow) -> ApiError {
     let outcome = match row.status {
         Some(status @ 400..) => format!("failed with HTTP {status}"),
         _ => "was applied".to_owned(),

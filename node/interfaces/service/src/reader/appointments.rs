@@ -1,4 +1,4 @@
-//! Stations, their slots, and the appointments of the cases in scope.
+//! Appointment booking: the stations that can be booked, their time slots, and the appointments of the cases in scope.
 
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
@@ -77,10 +77,10 @@ impl Calendar {
         if day.is_some_and(|day| self.starts(day).contains(&start)) {
             return Ok(start);
         }
-        Err(self.unavailable(&format!("no bookable slot at {}", self.local(start))))
+        Err(self.slot_unavailable_error(&format!("no bookable slot at {}", self.local(start))))
     }
 
-    fn unavailable(&self, what: &str) -> ApiError {
+    fn slot_unavailable_error(&self, what: &str) -> ApiError {
         let name = &self.name;
         let next = format!("see `strowger appointment slots {name}`");
         ApiError::new(code::SLOT_UNAVAILABLE, format!("station {name} has {what}"), next)
@@ -135,13 +135,14 @@ impl Reader {
                 .days(None)
                 .flat_map(|day| self.slot_bookings(&calendar, day))
                 .find_map(|(start, booked)| (booked < calendar.spec.capacity).then_some(start))
-                .ok_or_else(|| calendar.unavailable("no free slot"))?,
+                .ok_or_else(|| calendar.slot_unavailable_error("no free slot"))?,
             text => calendar.parse_start(text)?,
         };
         Ok(AppointmentSlot { station: station.to_owned(), start, local_start: calendar.local(start) })
     }
 
-    /// A page of the selected appointments between a position and a time. It may be short although more follow. Blocks.
+    /// A page of the selected appointments, from the cursor `after` up to the time `to`. The scan is bounded, so a
+    /// short page does not mean the end. Blocks.
     pub fn appointments(
         &self,
         (after, to): ((TimeMs, CaseId), TimeMs),

@@ -30,7 +30,7 @@ use crate::statistics::timeline::{self, QueueWait};
 /// The end time of anything still in progress.
 const OPEN: TimeMs = TimeMs(1 << 47);
 
-/// The rows that cover an instant.
+/// The calls, chats and agent states that were in progress at an instant.
 struct FloorRows {
     calls: Vec<CdrRow>,
     chats: Vec<ConversationRow>,
@@ -48,10 +48,11 @@ impl Reader {
     /// Replays the contact centre's state at an instant.
     pub async fn replay(&self, at: TimeMs) -> Result<api::Replay, ApiError> {
         let site = self.site()?;
-        // Live rows come first, so that one which ends meanwhile is found twice rather than never.
+        // Read the live state before the store, so that a call or chat that ends in between is found twice rather than
+        // missed.
         let (live, index, applied_to) = {
             let state = self.state();
-            (self.live_floor(&state, at), state.meta.index, state.meta.now)
+            (self.live_rows_at(&state, at), state.meta.index, state.meta.now)
         };
         let is_partitioned = applied_to < at && self.require_quorum().await.is_err();
         wait_readable(&self.context, index).await;
@@ -65,13 +66,13 @@ impl Reader {
             ];
             Ok(api::Replay {
                 gaps: gaps.iter().filter(|(_, applies)| *applies).map(|(gap, _)| (*gap).to_owned()).collect(),
-                ..reader.render_floor(&reader.with_finished(live, &found), at)
+                ..reader.render_replay(&reader.with_finished_rows(live, &found), at)
             })
         })
         .await?
     }
 
-    fn live_floor(&self, state: &State, at: TimeMs) -> FloorRows {
+    fn live_rows_at(&self, state: &State, at: TimeMs) -> FloorRows {
         let calls = state
             .calls
             .values()
@@ -87,7 +88,7 @@ impl Reader {
         }
     }
 
-    fn with_finished(&self, mut floor: FloorRows, found: &RowsInProgress) -> FloorRows {
+    fn with_finished_rows(&self, mut floor: FloorRows, found: &RowsInProgress) -> FloorRows {
         let live: BTreeSet<_> = floor.calls.iter().map(|cdr| cdr.call).collect();
         let calls = found.calls.iter().filter_map(|key| self.row_by_key::<CdrRow>(key));
         floor.calls.extend(calls.filter(|cdr| !live.contains(&cdr.call)));
@@ -103,7 +104,7 @@ impl Reader {
         decode_row(&self.rows().get(Table::AgentSpan, key)?)
     }
 
-    fn render_floor(&self, floor: &FloorRows, at: TimeMs) -> api::Replay {
+    fn render_replay(&self, floor: &FloorRows, at: TimeMs) -> api::Replay {
         let (mut waiting, mut contacts) = (Vec::new(), BTreeMap::new());
         let chats = floor.chats.iter().map(|row| {
             let agents = Vec::from_iter(timeline::chat_agent(row, at));
@@ -113,7 +114,7 @@ impl Reader {
             .calls
             .iter()
             .map(|cdr| (cdr.call.0, self.replay_call(cdr), timeline::call_waits(cdr), timeline::call_agents(cdr, at)));
-        // An agent's call replaces their chat.
+        // Calls come last, so that an agent who has both a call and a chat is shown with the call.
         for (id, mut contact, waits, agents) in chats.chain(calls) {
             let wait = waits.into_iter().filter(|wait| wait.from <= at).max_by_key(|wait| wait.from);
             let wait = wait.filter(|wait| self.scope.had_queue(wait.queue, id));
@@ -154,7 +155,7 @@ impl Reader {
         }
     }
 
-    /// `None` if the agent is out of scope, or was at the time.
+    /// `None` if the agent is out of scope now, or was out of scope at the replayed time.
     fn replay_agent(&self, state: &State, span: &AgentSpanRow, at: TimeMs) -> Option<api::ReplayAgent> {
         let (kind, id, active) = (NameKind::Agent, span.agent.as_str(), state.first_site()?);
         if !self.scope.can_view(state, ScopedResource::Agent(id)) || !self.scope.can_view_name_at_time(kind, id, at) {
@@ -186,8 +187,8 @@ impl Reader {
         days.any(|days| days > 0 && self.now().since(at) > days * 86_400_000)
     }
 
-    /// True if agent states were not yet recorded. The date of an upgrade is not stored, but shows as calls that are
-    /// older than any state.
+    /// True if `at` is from before agent states were recorded. The date of that upgrade is not stored, so it is
+    /// inferred from CDRs that are older than the earliest agent state.
     fn predates_spans(&self, found: &RowsInProgress, at: TimeMs) -> bool {
         let first = |table| self.rows().scan(table, &[], None, 1).pop();
         let keys = first(Table::AgentSpan).map(|(key, _)| key).into_iter().chain(found.first_agent_state.clone());

@@ -91,7 +91,10 @@ impl NodeContext {
             QueryKind::Saved => &self.query_slots.saved,
         };
         let Ok(Ok(slot)) = tokio::time::timeout(limits::SLOT_WAIT, Arc::clone(slots).acquire_owned()).await else {
-            return Err(unavailable(format!("this node is already running {} queries", limits::CONCURRENCY)));
+            return Err(query_unavailable_error(format!(
+                "this node is already running {} queries",
+                limits::CONCURRENCY
+            )));
         };
         let (analytics, cancel) = (Arc::clone(&self.analytics), self.stop.child_token());
         let _on_drop = cancel.clone().drop_guard();
@@ -108,10 +111,14 @@ impl NodeContext {
                 {
                     return ApiError(failure.into());
                 }
-                if cancel.is_cancelled() { unavailable("the node is shutting down") } else { ApiError(error.into()) }
+                if cancel.is_cancelled() {
+                    query_unavailable_error("the node is shutting down")
+                } else {
+                    ApiError(error.into())
+                }
             })?;
             if rows.is_partial && kind != QueryKind::AdHocIncomplete {
-                return Err(unavailable("the reporting database is being rebuilt"));
+                return Err(query_unavailable_error("the reporting database is being rebuilt"));
             }
             let mut warnings = Vec::new();
             if rows.is_partial || !progress.is_complete() {
@@ -153,6 +160,6 @@ fn restriction_warning(table: &TableDecl, viewer: &Viewer, rows: &Rows) -> Optio
     Some(format!("{name}.{} is masked for this login", masked.name))
 }
 
-fn unavailable(reason: impl Into<String>) -> ApiError {
+fn query_unavailable_error(reason: impl Into<String>) -> ApiError {
     ApiError(QueryError::Unavailable(reason.into()).into())
 }

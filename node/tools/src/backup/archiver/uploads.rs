@@ -1,7 +1,7 @@
 //! Moves old recordings to the archive, as a job queue on every node.
 //!
-//! One holder of a recording uploads it. Each node deletes its local copy only after it has read the object
-//! itself, so a store that the nodes do not share never costs the second copy.
+//! One of the nodes that hold a recording uploads it. Each node deletes its local copy only after it has read the
+//! object back itself, so redundancy is not lost if the nodes turn out not to share the same archive storage.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,10 +32,10 @@ use crate::backup::limits;
 
 /// Minimum interval between backlog scans.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// Covers encoding, and the store's own limits for writing and reading back.
+/// The job timeout. It allows for encoding, plus the object store's own timeouts for the upload and the read-back.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
 const PAGE: usize = 256;
-/// Due recordings tracked at once.
+/// Maximum number of due recordings in the backlog.
 const PENDING_MAX: usize = 4_096;
 /// Replicas are reconciled within this time after a call ends.
 const SETTLED_MS: u64 = 2 * limits::RECORDING_SETTLED_MS;
@@ -87,7 +87,7 @@ impl Queue for Uploads {
         let next_due = self.scan(&mut backlog).await;
         let (mut jobs, mut overdue) = (Vec::new(), None);
         for (id, since) in backlog.pending.clone() {
-            match self.step(id) {
+            match self.next_step(id) {
                 Step::Upload(_) | Step::Release(_) => jobs.push(Job::new(id, id)),
                 Step::Wait if since.elapsed() > Duration::from_millis(DAY_MS) => overdue = overdue.or(Some(id)),
                 Step::Wait => {}
@@ -111,7 +111,7 @@ impl Queue for Uploads {
         let Ok(id) = job.item.parse() else {
             return Ok(Outcome::Obsolete);
         };
-        match self.step(id) {
+        match self.next_step(id) {
             Step::Upload(row) => self.upload(&row).await?,
             Step::Release(object) => drop(self.archive.get(&object).await.map_err(classify)?),
             Step::Wait | Step::Done => return Ok(Outcome::Obsolete),
@@ -188,7 +188,7 @@ impl Uploads {
         row.replicas.contains(&self.node) || self.store.file_size(row.id).is_some()
     }
 
-    fn step(&self, id: RecordingId) -> Step {
+    fn next_step(&self, id: RecordingId) -> Step {
         let Some(row) = self.context.recordings().row(id) else {
             return Step::Done;
         };
@@ -211,7 +211,8 @@ impl Uploads {
         }
     }
 
-    /// `None` while a node that failed during the call is down: it may have audio that no other has.
+    /// Chooses the node that uploads the recording. Returns `None` while a node that failed during the call is still
+    /// down, because it may hold audio that no other node has.
     fn uploader(&self, row: &RecordingRow, end: TimeMs) -> Option<NodeId> {
         let state = self.context.state.read();
         let during = row.started_at..=end.plus(SETTLED_MS);
@@ -222,18 +223,20 @@ impl Uploads {
         holders.find(|node| state.nodes.get(node).is_some_and(NodeRow::is_serving))
     }
 
-    /// Returns once the object is committed as verified.
+    /// Uploads a recording, reads it back, and commits the object as verified.
     async fn upload(&self, row: &RecordingRow) -> Result<(), Failure> {
         let layout = Layout::find(&self.context.cluster, row.id).await;
         if layout.chunks.iter().map(|part| part.samples).sum::<u64>() < row.samples {
             return Err(Failure::temporary("part of the audio is not on any reachable node"));
         }
-        // After a lost reply the object may exist, and Object Lock would keep a duplicate.
+        // An earlier upload may have succeeded although its response was lost. Check first, because Object Lock would
+        // make a duplicate undeletable.
         if let Some(object) = row.archive.as_ref().filter(|object| object.samples == layout.samples) {
             match self.archive.get(object).await.map_err(classify) {
-                Ok(_) => return self.announce(row.id, object, true).await,
+                Ok(_) => return self.commit_object(row.id, object, true).await,
                 Err(failure) if failure.retry_after.is_some() => return Err(failure),
-                // Without `s3:ListBucket`, a missing object is a 403.
+                // Without `s3:ListBucket`, S3 answers 403 for a missing object, so any other error leads to a new
+                // upload.
                 Err(_) => {}
             }
         }
@@ -245,11 +248,12 @@ impl Uploads {
         match stored.await {
             Err(error) if self.context.recordings().row(row.id).is_some() => Err(classify(error)),
             // For a recording that was deleted meanwhile, this renews the tombstone.
-            stored => self.announce(row.id, &object, stored.is_ok()).await.and(stored.map_err(classify)),
+            stored => self.commit_object(row.id, &object, stored.is_ok()).await.and(stored.map_err(classify)),
         }
     }
 
-    /// Encodes and announces the object. No name is announced twice, because it may have a tombstone by then.
+    /// Encodes the recording, and commits the object's name before the upload. A name is never committed a second time,
+    /// because it may have a tombstone by then.
     async fn prepare(&self, row: &RecordingRow, layout: &Layout) -> Result<(ArchiveObject, Vec<u8>), Failure> {
         let announced = row.archive.as_ref().map(|object| &object.name);
         let serial = match self.backlog.lock().await.unfinished.get(&row.id) {
@@ -258,15 +262,20 @@ impl Uploads {
         };
         let content = opus::encode_file(&self.context.recordings(), row.id, layout, serial).await;
         let content = content.map_err(|error| Failure::temporary(error.to_string()))?;
-        let object = describe(row, layout, &content);
+        let object = archive_object(row, layout, &content);
         if announced != Some(&object.name) {
-            self.announce(row.id, &object, false).await?;
+            self.commit_object(row.id, &object, false).await?;
             self.backlog.lock().await.unfinished.insert(row.id, (object.name.clone(), serial));
         }
         Ok((object, content))
     }
 
-    async fn announce(&self, recording: RecordingId, object: &ArchiveObject, is_verified: bool) -> Result<(), Failure> {
+    async fn commit_object(
+        &self,
+        recording: RecordingId,
+        object: &ArchiveObject,
+        is_verified: bool,
+    ) -> Result<(), Failure> {
         let object = ArchiveObject { is_verified, ..object.clone() };
         self.commit(Command::RecordingArchived { recording, object }).await
     }
@@ -280,7 +289,7 @@ impl Uploads {
     }
 }
 
-fn describe(row: &RecordingRow, layout: &Layout, content: &[u8]) -> ArchiveObject {
+fn archive_object(row: &RecordingRow, layout: &Layout, content: &[u8]) -> ArchiveObject {
     let checksum = blake3::hash(content).to_hex().to_string();
     let gaps = layout.gaps.iter().map(|gap| ArchivedGap {
         offset: gap.offset,

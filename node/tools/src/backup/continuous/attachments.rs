@@ -1,5 +1,5 @@
-//! Archives attachment files before the log segment or base backup that refers to them, so that every point of the
-//! recovery window has its attachments. All functions block.
+//! Archives attachment files before the log segment or base backup that refers to them, so that attachments can be
+//! restored for every point in the recovery window. All functions do blocking I/O.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,15 +16,15 @@ use strowger_platform::operator_error::OperatorError;
 use strowger_service::NodeContext;
 use tokio::runtime::Handle;
 
-use super::catalog::unreadable;
-use super::repository::{Repository, fields, is_damage};
-use crate::backup::restore::failed;
+use super::catalog::read_error;
+use super::repository::{Repository, is_damage, name_fields};
+use crate::backup::restore::restore_error;
 
 pub(super) const DIRECTORY: &str = "attachments";
 /// MessagePack prefixes of the commands that can complete an upload, so that other commands need not be decoded.
 const PREFIXES: [&[u8]; 2] = [b"\x81\xacConversation", b"\x81\xa5Given"];
-/// Above this many uploads per segment, as after an outage, the archive is listed first so that a failed attempt can
-/// resume.
+/// If a segment completes more uploads than this, as after an outage, the archive is listed first, so that a retry
+/// skips the files that are already archived.
 const UNLISTED_MAX: usize = 32;
 
 /// Archives the uploads that these entries complete.
@@ -58,7 +58,7 @@ pub(super) fn archive_missing(
         return Ok(());
     }
     let names = timeline.list(DIRECTORY)?;
-    let archived: BTreeSet<[u64; 1]> = names.iter().filter_map(|name| fields(name)).collect();
+    let archived: BTreeSet<[u64; 1]> = names.iter().filter_map(|name| name_fields(name)).collect();
     files
         .into_iter()
         .filter(|file| !archived.contains(&[file.id.0]))
@@ -76,12 +76,12 @@ pub(super) fn restore(
         match timeline.get(&object_name(file)) {
             Ok(content) if file.matches(&content) => {
                 if let Some(store) = &store {
-                    store.put(file.id, &content).map_err(failed)?;
+                    store.put(file.id, &content).map_err(restore_error)?;
                 }
             }
             Ok(_) => losses.push(format!("{}: checksum mismatch", file.id)),
             Err(error) if is_damage(&error) => losses.push(format!("{}: {error}", file.id)),
-            Err(error) => return Err(unreadable(error)),
+            Err(error) => return Err(read_error(error)),
         }
     }
     Ok(losses)
@@ -93,7 +93,8 @@ fn archive(context: &NodeContext, timeline: &Repository, file: AttachmentFile) -
     }
     match Handle::current().block_on(context.attachments.read_file(file)) {
         Ok(content) => timeline.put(&object_name(&file), &content),
-        // It has its own alarm, and must not stall the backup of everything else. The audit retries it.
+        // An unreadable attachment raises its own alarm, and must not stall the rest of the backup. `audit` retries it
+        // later.
         Err(error) => {
             tracing::warn!(error = error.what, "attachment not archived");
             Ok(())

@@ -1,6 +1,7 @@
-//! Archives the audio that the log only references: the site's audio files, voicemail and finished recordings.
+//! Archives the audio that the log references but does not contain: the site's audio files, voicemail and finished
+//! recordings.
 //!
-//! The newest is uploaded first, so that the initial upload of old recordings does not delay it.
+//! Recordings are uploaded newest first, so that the initial upload of old recordings does not delay new ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,13 +18,13 @@ use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 
 use super::monitor::{REMEDY, lag_max};
-use super::repository::{Repository, fields};
+use super::repository::{Repository, name_fields};
 use crate::backup::limits;
 
 pub(super) const ALARM: &str = "audio";
 const PAGE: usize = 256;
 
-/// The archived audio of a recording. A longer copy, as from a node that was down, supersedes it.
+/// The archived audio of a recording. It is superseded if a longer copy appears, for example from a node that was down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Audio {
     pub(super) id: RecordingId,
@@ -32,7 +33,7 @@ pub(super) struct Audio {
 }
 
 impl Audio {
-    /// Parts count from 1.
+    /// The object name of a part. Parts are numbered from 1.
     pub(super) fn part(self, part: u64) -> String {
         format!("audio/{}-{}-{}-{part}", self.id.0, self.samples, self.parts)
     }
@@ -40,7 +41,7 @@ impl Audio {
     /// The longest copy of each recording that has all its parts.
     pub(super) fn list(timeline: &Repository) -> io::Result<BTreeMap<RecordingId, Self>> {
         let mut found: BTreeMap<[u64; 3], u64> = BTreeMap::new();
-        for [id, samples, parts, _] in timeline.list("audio")?.iter().filter_map(|name| fields::<4>(name)) {
+        for [id, samples, parts, _] in timeline.list("audio")?.iter().filter_map(|name| name_fields::<4>(name)) {
             *found.entry([id, samples, parts]).or_default() += 1;
         }
         let mut longest = BTreeMap::new();
@@ -62,7 +63,7 @@ pub(super) fn list_blobs(timeline: &Repository) -> io::Result<BTreeSet<BlobId>> 
     Ok(timeline.list("blobs")?.iter().filter_map(|name| name.parse().ok()).collect())
 }
 
-/// Runs on the writer.
+/// Uploads audio continuously. Runs only on the node that writes the archive.
 pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interval: Duration) {
     let mut uploader = Uploader {
         context: &context,
@@ -139,7 +140,7 @@ impl Uploader<'_> {
         {
             match self.context.recordings().row(id).filter(|row| self.has_audio(row)) {
                 Some(row) if row.ended_at.is_none() || row.samples == 0 => {}
-                // Its replicas are down, which raises a separate alarm.
+                // The recording's replicas are down, which raises a separate alarm. Retry later.
                 Some(row) if !self.upload(&row).await? => {
                     self.pending.insert(id, started + lag_max(interval));
                 }
@@ -194,7 +195,7 @@ impl Uploader<'_> {
                         content.extend(bytes);
                     }
                     None if fetched.has_unreachable_replica => return Ok(false),
-                    // It is corrupt on every node. A restore reports the recording as incomplete.
+                    // The chunk is corrupt on every node. A restore reports the recording as incomplete.
                     None => {}
                 }
             }

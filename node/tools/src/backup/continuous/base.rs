@@ -1,4 +1,5 @@
-//! Takes base backups, audits the archive for lost objects, and deletes those that have left the recovery window.
+//! Takes base backups, audits the archive for missing objects, and deletes objects that are older than the recovery
+//! window.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,7 +25,8 @@ use crate::backup::limits;
 
 pub(super) const ALARMS: [&str; 4] = ["audit", "base backup", "attachments", "cleanup"];
 
-/// A base backup is due daily, after a gap, and when the last one's log might not replay to the same hashes.
+/// A base backup is due daily, after a gap in the log, and whenever replaying the log on top of the last one might not
+/// reproduce the state hashes.
 pub(super) fn is_due(head: &Head, build: &Build, state: &State) -> bool {
     let is_outdated = |base: &Base| {
         let age_ms = head.running_ms.saturating_sub(base.running_ms);
@@ -36,7 +38,8 @@ pub(super) fn is_due(head: &Head, build: &Build, state: &State) -> bool {
     head.window_start().is_none() || head.bases.last().is_none_or(is_outdated)
 }
 
-/// Returns a new base backup if one is due, or if damage has made the latest state unrestorable.
+/// Audits the archive, then takes and returns a base backup if one is due or if damage has made the latest state
+/// unrestorable. Otherwise archives missing attachments and prunes old objects.
 pub(super) async fn maintain(
     context: Arc<NodeContext>,
     timeline: Repository,
@@ -63,7 +66,7 @@ pub(super) async fn maintain(
         }
     };
     if is_due || is_broken {
-        let result = take(&context, &timeline, head.serial).await;
+        let result = take_base_backup(&context, &timeline, head.serial).await;
         report(base_key, result.as_ref().err().map(ToString::to_string));
         if let Ok(base) = result {
             tracing::info!(entry = base.point.index, parts = base.parts, "base backup archived");
@@ -80,7 +83,7 @@ pub(super) async fn maintain(
     None
 }
 
-async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io::Result<Base> {
+async fn take_base_backup(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io::Result<Base> {
     let mut copy = context.cluster.copy_rows().await.map_err(io::Error::other)?;
     let mut base = Base { id, node: context.cluster.node(), build: context.cluster.build().clone(), ..Base::default() };
     // Minted ids are unique across kinds, so recordings and attachments share one list.
@@ -96,7 +99,7 @@ async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io:
         let local = rows.values(Table::Recording).filter_map(decode_row::<RecordingRow>);
         referenced.extend(local.filter(|row| row.archived().is_none()).map(|row| row.id.0));
         for row in rows.values(Table::Attachment).filter_map(decode_row::<AttachmentRow>) {
-            // The log may yet complete a reservation.
+            // Include attachments that are only reserved, because a later log entry may complete their upload.
             referenced.push(row.file.id.0);
             files.extend(row.content_file());
         }

@@ -8,16 +8,18 @@ use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::{OperatorError, code};
 
 use super::head::{Base, Checkpoint, Head};
-use super::repository::{Repository, fields, is_damage};
+use super::repository::{Repository, is_damage, name_fields};
 
-/// A checkpoint this close to a time shows that the cluster's clock ran through it, instead of stepping over it.
+/// If a checkpoint is at most this long before a target time, the cluster's clock is assumed to have passed through
+/// that time rather than jumped over it.
 const NEAR_MS: u64 = 60_000;
 
-/// A log segment, as its name describes it.
+/// A log segment, as described by its object name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Segment {
     pub(super) first: u64,
-    /// Without time and hash if a backlog was split here.
+    /// The checkpoint after the last entry. Its time and hash are zero if the segment ends only because a large backlog
+    /// was split.
     pub(super) end: Checkpoint,
 }
 
@@ -28,7 +30,7 @@ impl Segment {
     }
 
     fn parse(name: &str) -> Option<Self> {
-        let [first, index, at, hash] = fields(name)?;
+        let [first, index, at, hash] = name_fields(name)?;
         Some(Self { first, end: Checkpoint { index, at: TimeMs(at), hash } })
     }
 }
@@ -41,7 +43,7 @@ pub(crate) enum Target {
     Entry(u64),
 }
 
-/// Two checkpoints, which may be the same.
+/// A range from one checkpoint to another. Both ends may be the same.
 pub(super) type Span = (Checkpoint, Checkpoint);
 
 /// The contents of a timeline.
@@ -57,9 +59,9 @@ pub(crate) struct Catalog {
     other_timelines: Vec<u64>,
 }
 
-pub(super) fn unreadable(error: io::Error) -> OperatorError {
+pub(super) fn read_error(error: io::Error) -> OperatorError {
     if is_damage(&error) {
-        damaged(error.to_string())
+        damaged_archive_error(error.to_string())
     } else if error.kind() == io::ErrorKind::Unsupported {
         OperatorError::new(code::BACKUP_FORMAT, error.to_string(), "restore it with that version")
     } else {
@@ -71,7 +73,7 @@ pub(super) fn unreadable(error: io::Error) -> OperatorError {
     }
 }
 
-pub(super) fn damaged(what: String) -> OperatorError {
+pub(super) fn damaged_archive_error(what: String) -> OperatorError {
     let next = "recover the object from a copy of the archive, or restore another time with --until";
     OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next)
 }
@@ -82,9 +84,9 @@ impl Catalog {
         let (current, head_error) = match archive.head(None) {
             Ok(head) => (Some(head), None),
             Err(error) if is_damage(&error) => (None, Some(error.to_string())),
-            Err(error) => return Err(unreadable(error)),
+            Err(error) => return Err(read_error(error)),
         };
-        let mut timelines = archive.timelines().map_err(unreadable)?;
+        let mut timelines = archive.timelines().map_err(read_error)?;
         timelines.extend(current.as_ref().map(|head| head.timeline));
         timelines.sort_unstable();
         timelines.dedup();
@@ -103,13 +105,13 @@ impl Catalog {
         }
         let head = match current.filter(|head| head.timeline == number) {
             Some(head) => head,
-            None => archive.head(Some(number)).map_err(unreadable)?,
+            None => archive.head(Some(number)).map_err(read_error)?,
         };
         timelines.retain(|other| *other != number);
         Ok(Self {
             head_error: head_error.filter(|_| number == newest),
             other_timelines: timelines,
-            ..Self::load(archive.timeline(number), head).map_err(unreadable)?
+            ..Self::load(archive.timeline(number), head).map_err(read_error)?
         })
     }
 
@@ -154,7 +156,7 @@ impl Catalog {
             println!("the archive also has timeline {other}: see it with --timeline {other}");
         }
         match self.losses() {
-            losses if !losses.is_empty() => Err(damaged(losses.join("; ")).at(self.timeline.location())),
+            losses if !losses.is_empty() => Err(damaged_archive_error(losses.join("; ")).at(self.timeline.location())),
             _ if head.bases.is_empty() => Err(self.out_of_range(Target::Latest)),
             _ => Ok(()),
         }
@@ -188,7 +190,7 @@ impl Catalog {
         index
     }
 
-    /// The end and the description of the hole after `index`.
+    /// Returns the last index and a description of the missing log range after `index`.
     pub(super) fn gap_after(&self, index: u64) -> (u64, String) {
         let (last, location) = match self.after(index).iter().min_by_key(|segment| segment.first) {
             Some(next) => (next.first.saturating_sub(1), format!("before {}", next.name())),
@@ -201,7 +203,7 @@ impl Catalog {
         (1..=base.parts).map(|part| base.part(part)).find(|name| !self.base_parts.contains(name))
     }
 
-    /// Describes the objects that were written, and are missing.
+    /// Describes the objects that were written to the archive but are now missing.
     pub(super) fn losses(&self) -> Vec<String> {
         let parts = self.head.bases.iter().filter_map(|base| self.missing_part(base));
         let mut losses: Vec<String> =
@@ -249,8 +251,8 @@ impl Catalog {
         OperatorError::new(code::RESTORE_WINDOW, format!("{what} is outside the recovery window"), next)
     }
 
-    /// The spans between adjacent checkpoints that contain `target`, the best one last. There are several only if the
-    /// cluster's clock has stepped back.
+    /// Returns the spans between adjacent checkpoints that contain `target`, with the best match last. There are
+    /// several only if the cluster's clock has stepped back.
     pub(super) fn locate(&self, target: Target) -> Vec<Span> {
         let last = self.last();
         let time = match target {

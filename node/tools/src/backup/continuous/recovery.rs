@@ -21,13 +21,13 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_state::SharedState;
 
 use super::audio::{self, Audio};
-use super::catalog::{Catalog, Segment, Target, damaged, unreadable};
+use super::catalog::{Catalog, Segment, Target, damaged_archive_error, read_error};
 use super::head::{Base, Checkpoint};
 use super::repository::is_damage;
 use crate::backup::export::{self, ExportedState};
 use crate::backup::later_state::LaterState;
 use crate::backup::limits;
-use crate::backup::restore::failed;
+use crate::backup::restore::restore_error;
 use crate::backup::voicemail::SampleCounts;
 
 /// Replays a timeline.
@@ -47,7 +47,10 @@ impl<'a> Recovery<'a> {
         let catalog = self.catalog;
         if let (Target::Latest, Some(reason)) = (target, &catalog.head_error) {
             let next = format!("to restore what is left, add --until {}", catalog.last().at);
-            return Err(OperatorError { next, ..damaged(format!("{reason}, so the end of the log is unknown")) });
+            return Err(OperatorError {
+                next,
+                ..damaged_archive_error(format!("{reason}, so the end of the log is unknown"))
+            });
         }
         let mut spans = catalog.locate(target);
         let (from, to) = spans.pop().ok_or_else(|| catalog.out_of_range(target))?;
@@ -73,16 +76,17 @@ impl<'a> Recovery<'a> {
             } else if is_beyond && after.index > from.index {
                 // An entry's time is known only after applying it. Its writes are still pending, so the export omits
                 // them.
-                exported = Some(export::rows(replay, AsOf::Committed, rows)?);
+                exported = Some(export::write_rows(replay, AsOf::Committed, rows)?);
                 Ok(())
             } else {
                 replay.commit()
             }
         })?;
-        exported.map_or_else(|| export::rows(&session.replay, AsOf::Committed, rows).map_err(failed), Ok)
+        exported.map_or_else(|| export::write_rows(&session.replay, AsOf::Committed, rows).map_err(restore_error), Ok)
     }
 
-    /// The erasures after the entry `since` and the DNC lists, from the latest state that can be reached.
+    /// Reads the erasures after log entry `since`, and the do-not-call lists, from the latest state that can be
+    /// replayed.
     pub(crate) fn later_state(&mut self, since: u64) -> Result<LaterState, OperatorError> {
         let (catalog, mut later) = (self.catalog, LaterState::after(since));
         let reached = self.session.as_ref().map(|session| session.index);
@@ -91,11 +95,11 @@ impl<'a> Recovery<'a> {
             return Ok(later);
         };
         warn_on_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
-        warn_on_damage(catalog.head_error.clone().map_or(Ok(()), |reason| Err(damaged(reason))))?;
+        warn_on_damage(catalog.head_error.clone().map_or(Ok(()), |reason| Err(damaged_archive_error(reason))))?;
         if session.verified.index >= since {
             later
                 .read_replay(&session.replay, session.verified.index, catalog.valid_until(session.verified))
-                .map_err(failed)?;
+                .map_err(restore_error)?;
         }
         Ok(later)
     }
@@ -118,11 +122,11 @@ impl<'a> Recovery<'a> {
         let bases = self.catalog.head.bases.iter();
         let parts = bases.flat_map(|base| (0..=base.parts).map(|part| base.part(part)));
         let mut names = parts.chain(self.catalog.segments.iter().map(|segment| segment.name()));
-        names.try_for_each(|name| self.catalog.timeline.get(&name).map(drop)).map_err(unreadable)
+        names.try_for_each(|name| self.catalog.timeline.get(&name).map(drop)).map_err(read_error)
     }
 
-    /// Fetches the audio and attachments of a restored state into `data`, or only verifies them. Also returns a
-    /// description of each file that the archive should have, and does not.
+    /// Fetches the audio and attachments of a restored state into `data`, or only verifies them if `data` is `None`.
+    /// Also returns a description of each file that is missing from the archive.
     pub(crate) fn fetch_files(
         &self,
         rows: &Path,
@@ -137,15 +141,15 @@ impl<'a> Recovery<'a> {
                 losses.push(error.to_string());
                 Ok(None)
             }
-            Err(error) => Err(unreadable(error)),
+            Err(error) => Err(read_error(error)),
         };
         // A rollback of the site needs the files of earlier versions.
-        for id in &audio::list_blobs(timeline).map_err(unreadable)? | blobs {
+        for id in &audio::list_blobs(timeline).map_err(read_error)? | blobs {
             if let Some((content, data)) = get(&audio::blob_name(id), &mut losses)?.zip(data) {
-                BlobStore::new(data.join("blobs")).put_blocking(&content).map_err(failed)?;
+                BlobStore::new(data.join("blobs")).put_blocking(&content).map_err(restore_error)?;
             }
         }
-        let (archived, store) = (Audio::list(timeline).map_err(unreadable)?, data.map(Store::new));
+        let (archived, store) = (Audio::list(timeline).map_err(read_error)?, data.map(Store::new));
         let settled = self.catalog.head.until.before(limits::RPO_MS);
         let (mut recordings, mut attachments) = (Vec::new(), Vec::new());
         RowsFile::read(rows, |table, _, value| {
@@ -158,7 +162,7 @@ impl<'a> Recovery<'a> {
                 recordings.push((row.id, if is_expected { row.samples } else { 0 }));
             }
         })
-        .map_err(failed)?;
+        .map_err(restore_error)?;
         losses.extend(super::attachments::restore(timeline, &attachments, data)?);
         for (id, expected) in recordings {
             let mut samples = 0;
@@ -166,11 +170,11 @@ impl<'a> Recovery<'a> {
             for name in names {
                 for bytes in get(&name, &mut losses)?.unwrap_or_default().chunks(chunk::MAX_BYTES) {
                     samples += chunk::ChunkHeader::parse(id, bytes).map_or(0, |header| u64::from(header.samples));
-                    store.iter().try_for_each(|store| store.add(id, bytes)).map_err(failed)?;
+                    store.iter().try_for_each(|store| store.add(id, bytes)).map_err(restore_error)?;
                 }
             }
             if samples > 0 {
-                store.iter().try_for_each(|store| store.sync(id)).map_err(failed)?;
+                store.iter().try_for_each(|store| store.sync(id)).map_err(restore_error)?;
                 restored.insert(id, samples);
             }
             if samples < expected {
@@ -181,7 +185,7 @@ impl<'a> Recovery<'a> {
     }
 }
 
-/// Reports damage that the restored state does not depend on as a warning, without failing the restore.
+/// Downgrades an archive damage error to a warning. Used for objects that the restored state does not depend on.
 fn warn_on_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
     match result {
         Err(error) if error.code == code::BACKUP_ARCHIVE_DAMAGED => {
@@ -207,13 +211,13 @@ struct Session<'a> {
 impl<'a> Session<'a> {
     fn load(catalog: &'a Catalog, base: &'a Base, scratch: &Path) -> Result<Self, OperatorError> {
         let (state, machine) = export::machine();
-        let mut replay = Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(failed)?;
+        let mut replay = Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(restore_error)?;
         for part in 1..=base.parts {
-            let rows = catalog.timeline.get(&base.part(part)).map_err(unreadable)?;
-            replay.add_rows(&rows).map_err(failed)?;
+            let rows = catalog.timeline.get(&base.part(part)).map_err(read_error)?;
+            replay.add_rows(&rows).map_err(restore_error)?;
         }
         let mut session = Self { catalog, base, replay, state, index: base.point.index, verified: base.point };
-        session.replay.load().map_err(|reason| session.mismatch(&reason))?;
+        session.replay.load().map_err(|reason| session.mismatch_error(&reason))?;
         Ok(session)
     }
 
@@ -232,19 +236,22 @@ impl<'a> Session<'a> {
             let range = self.index + 1..=to.index.min(segment.end.index);
             for entry in entries.iter().filter(|entry| range.contains(&entry.index)) {
                 let before = self.point();
-                self.replay.apply(entry).map_err(|reason| self.mismatch(&reason))?;
+                self.replay.apply(entry).map_err(|reason| self.mismatch_error(&reason))?;
                 let after = self.point();
-                on_applied(&mut self.replay, before, after).map_err(failed)?;
+                on_applied(&mut self.replay, before, after).map_err(restore_error)?;
             }
-            self.replay.commit().map_err(failed)?;
+            self.replay.commit().map_err(restore_error)?;
             self.index = *range.end();
-            // The hash is cumulative, so a later match outweighs a checkpoint from a node that had diverged.
+            // A mismatch is not an error yet: the checkpoint may come from a node that had diverged. The hash is
+            // cumulative, so a later match verifies these entries too.
             if self.catalog.checkpoints.get(&self.index) == Some(&self.point()) {
                 self.verified = self.point();
             }
         }
         if self.point() != to {
-            return Err(self.mismatch(&format!("the replay does not reproduce the state hash of entry {}", to.index)));
+            return Err(
+                self.mismatch_error(&format!("the replay does not reproduce the state hash of entry {}", to.index))
+            );
         }
         Ok(())
     }
@@ -252,23 +259,26 @@ impl<'a> Session<'a> {
     fn next_segment(&self) -> Result<(Segment, Vec<LogEntry>), OperatorError> {
         let mut failure: Option<io::Error> = None;
         for segment in self.catalog.continuations(self.index) {
-            warn_on_damage(failure.map_or(Ok(()), |reason| Err(unreadable(reason))))?;
+            warn_on_damage(failure.map_or(Ok(()), |reason| Err(read_error(reason))))?;
             failure = match self.catalog.timeline.read(&segment.name()) {
                 Ok(entries) => return Ok((segment, entries)),
                 Err(error) if is_damage(&error) => Some(error),
-                Err(error) => return Err(unreadable(error)),
+                Err(error) => return Err(read_error(error)),
             };
         }
         let what = failure.map_or_else(|| self.catalog.gap_after(self.index).1, |error| error.to_string());
-        Err(self.broken(what, "recover the segment from a copy of the archive"))
+        Err(self.replay_error(what, "recover the segment from a copy of the archive"))
     }
 
-    fn mismatch(&self, reason: &str) -> OperatorError {
-        self.broken(reason.to_owned(), &format!("restore with version {}, which took the base backup", self.base.build))
+    fn mismatch_error(&self, reason: &str) -> OperatorError {
+        self.replay_error(
+            reason.to_owned(),
+            &format!("restore with version {}, which took the base backup", self.base.build),
+        )
     }
 
-    fn broken(&self, what: String, remedy: &str) -> OperatorError {
+    fn replay_error(&self, what: String, remedy: &str) -> OperatorError {
         let next = format!("{remedy}, or restore the last verified state with --until {}", self.verified.at);
-        OperatorError { next, ..damaged(what) }
+        OperatorError { next, ..damaged_archive_error(what) }
     }
 }

@@ -51,13 +51,13 @@ pub(super) fn is_damage(error: &io::Error) -> bool {
 }
 
 /// The numbers in an object's name.
-pub(super) fn fields<const N: usize>(name: &str) -> Option<[u64; N]> {
+pub(super) fn name_fields<const N: usize>(name: &str) -> Option<[u64; N]> {
     let numbers: Option<Vec<u64>> = name.split('-').map(|field| field.parse().ok()).collect();
     numbers?.try_into().ok()
 }
 
 impl Repository {
-    /// `None` unless `key` is the text of a backup key.
+    /// Returns `None` if `key` is not a valid backup key in text form.
     pub(crate) fn new(backend: Backend, key: &str) -> Option<Self> {
         let id = blake3::derive_key(KEY_ID_CONTEXT, key.to_ascii_lowercase().as_bytes());
         Some(Self {
@@ -106,10 +106,10 @@ impl Repository {
         })
     }
 
-    /// Reads a MessagePack object. It is authentic, so only a newer format can fail to decode.
+    /// Reads a MessagePack object. Its content is authenticated, so a decoding failure can only mean a newer format.
     pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<T> {
         let content = self.get(name)?;
-        self.with_object(name, |_| decode(&content).map_err(|_| newer_format()))
+        self.with_object(name, |_| decode(&content).map_err(|_| newer_format_error()))
     }
 
     pub(super) fn list(&self, directory: &str) -> io::Result<Vec<String>> {
@@ -123,7 +123,7 @@ impl Repository {
         directory: &str,
         predicate: impl Fn([u64; N]) -> bool,
     ) -> io::Result<()> {
-        let numbers = |name: &String| name.split('~').next().and_then(fields::<N>);
+        let numbers = |name: &String| name.split('~').next().and_then(name_fields::<N>);
         let mut names = self.list(directory)?;
         names.retain(|name| numbers(name).is_some_and(&predicate));
         names.sort_by_cached_key(numbers);
@@ -140,12 +140,12 @@ impl Repository {
         result
     }
 
-    /// The current head, or the saved one of a timeline.
+    /// Reads the current head, or the saved head of timeline `saved`.
     pub(super) fn head(&self, saved: Option<u64>) -> io::Result<Head> {
         let name = saved.map_or_else(|| "head".to_owned(), |number| format!("timelines/{number}"));
         let head: Head = self.read(&name)?;
         if head.format > FORMAT {
-            return self.with_object(&name, |_| Err(newer_format()));
+            return self.with_object(&name, |_| Err(newer_format_error()));
         }
         Ok(head)
     }
@@ -162,6 +162,6 @@ impl Repository {
     }
 }
 
-fn newer_format() -> io::Error {
+fn newer_format_error() -> io::Error {
     io::Error::new(ErrorKind::Unsupported, "written by a newer version")
 }

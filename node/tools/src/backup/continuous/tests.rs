@@ -15,7 +15,8 @@ use super::catalog::{Catalog, Segment, Target};
 use super::head::{Base, Checkpoint, Head};
 use super::repository::Repository;
 
-/// A timeline with a checkpoint every ten entries at these times, and base backups at these entries.
+/// Builds a timeline with a checkpoint every ten entries, at the given `times`, and base backups at the entries in
+/// `bases`.
 fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
     let directory = tempfile::tempdir().expect("a directory");
     let archive = Repository::new(Backend::Directory(directory.path().into()), &format!("swk1.{}", "07".repeat(32)));
@@ -61,7 +62,7 @@ fn pruning_preserves_recovery_window_despite_clock_skew() {
 }
 
 #[test]
-fn hole_splits_window_and_is_a_loss_unless_purged() {
+fn missing_segment_splits_window_and_is_reported_unless_purged() {
     let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5], &[10, 40]);
     timeline.delete_if("log", |[first, ..]: [u64; 4]| first == 21).expect("deleted");
     let (spans, losses) = windows(&timeline, &head);

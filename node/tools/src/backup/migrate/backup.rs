@@ -1,4 +1,4 @@
-//! Migrates a backup into one that `strowgerd restore` accepts, with the same key.
+//! Converts a postcard backup into one that `strowgerd restore` accepts. The backup key stays the same.
 
 use std::fs::File;
 use std::io;
@@ -9,7 +9,9 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::SealKey;
 
 use super::postcard::{self, raft};
-use super::{Counts, MigrateOptions, already_current, convert_rows, unreadable, unwritable};
+use super::{
+    Counts, MigrateOptions, already_current_error, convert_rows, unreadable_source_error, unwritable_target_error,
+};
 use crate::backup::{FileHash, Manifest};
 
 const ROWS: &str = "rows";
@@ -20,23 +22,24 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     let mut manifest = Manifest::read_any_level(from)?;
     manifest.verify_files(from)?;
     if !RowsFile::is_postcard(&from.join(ROWS)) {
-        return Err(already_current(from));
+        return Err(already_current_error(from));
     }
     if options.discard_unapplied {
         let what = "--discard-unapplied applies to data directories only";
         return Err(OperatorError::new(code::USAGE, what, "omit the flag: a backup has no Raft log"));
     }
     let seal = read_key(options)?;
-    let chunks = RowsFile::encoded_chunks(&from.join(ROWS)).map_err(|error| unreadable(from, &error))?;
-    let rows =
-        chunks.flat_map(|chunk| match chunk.map_err(|error| error.to_string()).and_then(|bytes| raft::chunk(&bytes)) {
+    let chunks = RowsFile::encoded_chunks(&from.join(ROWS)).map_err(|error| unreadable_source_error(from, &error))?;
+    let rows = chunks.flat_map(|chunk| {
+        match chunk.map_err(|error| error.to_string()).and_then(|bytes| raft::decode_chunk(&bytes)) {
             Ok(rows) => rows.into_iter().map(Ok).collect(),
             Err(reason) => vec![Err(reason)],
-        });
+        }
+    });
     let counts = convert_rows(rows, seal.as_ref(), from, &to.join(ROWS))?;
     manifest.rows = counts.values().sum();
     manifest.feature_level = postcard::LEVEL;
-    write_files(manifest, from, to).map_err(|error| unwritable(to, &error))?;
+    write_files(manifest, from, to).map_err(|error| unwritable_target_error(to, &error))?;
     let next = match seal {
         Some(_) => "Restore the new backup with `strowgerd restore` and the same key.",
         None => {

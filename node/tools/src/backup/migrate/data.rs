@@ -14,7 +14,10 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 
 use super::postcard::{self, raft};
-use super::{Counts, MigrateOptions, already_current, convert_rows, failed, unreadable, unwritable};
+use super::{
+    Counts, MigrateOptions, already_current_error, convert_rows, migration_error, unreadable_source_error,
+    unwritable_target_error,
+};
 
 /// Returns the row counts and the operator's next step.
 pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
@@ -24,12 +27,14 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
         let what = "--key and --without-key apply to backups only";
         return Err(OperatorError::new(code::USAGE, what, "omit the flag: a data directory contains its key"));
     }
-    let store = RawStore::open(from).map_err(|error| unreadable(from, &error))?;
-    let applied = store.applied().map_err(|error| unreadable(from, &error))?;
-    let (position, mut members) = raft::applied(&applied).map_err(|reason| unreadable(from, &reason))?;
+    let store = RawStore::open(from).map_err(|error| unreadable_source_error(from, &error))?;
+    let applied = store.applied().map_err(|error| unreadable_source_error(from, &error))?;
+    let (position, mut members) =
+        raft::decode_applied(&applied).map_err(|reason| unreadable_source_error(from, &reason))?;
     check_log(&store, position.index, options)?;
     let member = members.remove_entry(&identity.node);
-    identity.seeds = vec![member.ok_or_else(|| unreadable(from, &"the node is not a member of its cluster"))?];
+    identity.seeds =
+        vec![member.ok_or_else(|| unreadable_source_error(from, &"the node is not a member of its cluster"))?];
     identity.founder = true;
 
     let seal = SealKey::parse(&Vault::new(|context| identity.derive_key(context)).export_key());
@@ -47,8 +52,9 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     };
     let mut as_of = TimeMs::default();
     let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
-    offline::bootstrap_from(to, &source, |_, _, value| Some(value), check).map_err(|error| unreadable(from, &error))?;
-    std::fs::remove_file(&file).map_err(|error| unwritable(&file, &error))?;
+    offline::bootstrap_from(to, &source, |_, _, value| Some(value), check)
+        .map_err(|error| unreadable_source_error(from, &error))?;
+    std::fs::remove_file(&file).map_err(|error| unwritable_target_error(&file, &error))?;
     bootstrap::write_access_files(to, &identity)?;
     let next = format!(
         "This is node {} as of {} (log entry {}). Point [node] data in its node file at the new directory and \
@@ -63,21 +69,24 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
 fn read_identity(from: &Path) -> Result<Identity, OperatorError> {
     if !from.join("identity").exists() {
         let next = "set --from to the data directory ([node] data in the node file)";
-        return Err(failed(from, &"not a data directory or a backup", next));
+        return Err(migration_error(from, &"not a data directory or a backup", next));
     }
-    match identity::read_encoded(from).map_err(|error| unreadable(from, &error))? {
-        (identity::POSTCARD_VERSION, body) => postcard::identity(&body).map_err(|reason| unreadable(from, &reason)),
-        _ => Err(already_current(from)),
+    match identity::read_encoded(from).map_err(|error| unreadable_source_error(from, &error))? {
+        (identity::POSTCARD_VERSION, body) => {
+            postcard::convert_identity(&body).map_err(|reason| unreadable_source_error(from, &reason))
+        }
+        _ => Err(already_current_error(from)),
     }
 }
 
-/// Only the old version can apply its commands, and those after `applied` may have been acknowledged.
+/// Fails if the log has unapplied user commands, unless `--discard-unapplied` is set. They may already have been
+/// acknowledged to clients, and only the old version can apply them.
 fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result<(), OperatorError> {
     let from = &options.from;
     let mut unapplied = 0;
     for entry in store.entries_after(applied) {
-        let entry = entry.map_err(|error| unreadable(from, &error))?;
-        unapplied += raft::user_commands(&entry).map_err(|reason| unreadable(from, &reason))?;
+        let entry = entry.map_err(|error| unreadable_source_error(from, &error))?;
+        unapplied += raft::count_user_commands(&entry).map_err(|reason| unreadable_source_error(from, &reason))?;
     }
     if unapplied == 0 {
         return Ok(());
@@ -88,17 +97,17 @@ fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result
     }
     let what = format!("{unapplied} changes after log entry {applied} were not applied before the node stopped");
     let next = "start the cluster with the old version and stop it while idle, or drop them with --discard-unapplied";
-    Err(failed(from, &what, next))
+    Err(migration_error(from, &what, next))
 }
 
 /// Copies the audio files of a data directory, verifying each against its content hash.
 fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let target = BlobStore::new(to.join("blobs"));
     let files = BlobStore::new(from.join("blobs")).verify_all();
-    for file in files.map_err(|error| unreadable(from, &error))? {
-        file.content.map_err(|reason| unreadable(&file.path, &reason))?;
-        let bytes = std::fs::read(&file.path).map_err(|error| unreadable(&file.path, &error))?;
-        target.put_blocking(&bytes).map_err(|error| unwritable(to, &error))?;
+    for file in files.map_err(|error| unreadable_source_error(from, &error))? {
+        file.content.map_err(|reason| unreadable_source_error(&file.path, &reason))?;
+        let bytes = std::fs::read(&file.path).map_err(|error| unreadable_source_error(&file.path, &error))?;
+        target.put_blocking(&bytes).map_err(|error| unwritable_target_error(to, &error))?;
     }
     Ok(())
 }

@@ -52,7 +52,7 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
     prepare_target(from, to)?;
     let migrated = if from.join("manifest.json").exists() { backup::migrate(options) } else { data::migrate(options) };
     let (counts, next) = migrated.inspect_err(|_| clear(to))?;
-    Owner::copy_permissions(from, to).map_err(|error| unwritable(to, &error))?;
+    Owner::copy_permissions(from, to).map_err(|error| unwritable_target_error(to, &error))?;
     let tables = [
         ("site_versions", Table::Site),
         ("secrets", Table::Secret),
@@ -76,16 +76,16 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
 /// Creates the target, which must be empty and outside the source.
 fn prepare_target(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let source = from.canonicalize();
-    let source = source.map_err(|error| failed(from, &error, "check the path given as --from"))?;
-    let target = std::path::absolute(to).map_err(|error| unwritable(to, &error))?;
+    let source = source.map_err(|error| migration_error(from, &error, "check the path given as --from"))?;
+    let target = std::path::absolute(to).map_err(|error| unwritable_target_error(to, &error))?;
     let existing = target.ancestors().find_map(|path| path.canonicalize().ok());
     let next = "set --to to a new or empty directory outside the source";
     if existing.is_some_and(|path| path.starts_with(&source)) {
-        return Err(failed(to, &"the target is inside the source", next));
+        return Err(migration_error(to, &"the target is inside the source", next));
     }
     let entries = std::fs::create_dir_all(to).and_then(|()| crate::backup::list_dir(to));
-    if !entries.map_err(|error| unwritable(to, &error))?.is_empty() {
-        return Err(failed(to, &"the target is not empty", next));
+    if !entries.map_err(|error| unwritable_target_error(to, &error))?.is_empty() {
+        return Err(migration_error(to, &"the target is not empty", next));
     }
     Ok(())
 }
@@ -104,18 +104,18 @@ fn convert_rows(
     source: &Path,
     file: &Path,
 ) -> Result<Counts, OperatorError> {
-    let write_failed = |error: io::Error| unwritable(file, &error);
+    let write_failed = |error: io::Error| unwritable_target_error(file, &error);
     let mut writer = RowsWriter::create(file).map_err(write_failed)?;
     let mut counts = Counts::new();
     for row in rows {
-        let (key, value) = row.map_err(|reason| unreadable(source, &reason))?;
+        let (key, value) = row.map_err(|reason| unreadable_source_error(source, &reason))?;
         // Join tokens and node numbers belong to the old membership.
         let Some((table, key)) = split_key(&key) else {
             continue;
         };
         let converted = postcard::convert(table, key, &value, seal).map_err(|reason| {
             let what = format!("cannot convert {} \"{}\": {reason}", table.name(), key.escape_ascii());
-            unreadable(source, &what)
+            unreadable_source_error(source, &what)
         })?;
         for (table, key, value) in converted {
             writer.put(table, &key, value).map_err(write_failed)?;
@@ -126,18 +126,18 @@ fn convert_rows(
     Ok(counts)
 }
 
-fn failed(path: &Path, error: &dyn Display, next: &str) -> OperatorError {
+fn migration_error(path: &Path, error: &dyn Display, next: &str) -> OperatorError {
     OperatorError::from_error(code::MIGRATION, error, next).at(path.display().to_string())
 }
 
-fn unreadable(path: &Path, error: &dyn Display) -> OperatorError {
-    failed(path, error, "migrate another node's data directory, or a backup with its key")
+fn unreadable_source_error(path: &Path, error: &dyn Display) -> OperatorError {
+    migration_error(path, error, "migrate another node's data directory, or a backup with its key")
 }
 
-fn unwritable(path: &Path, error: &dyn Display) -> OperatorError {
-    failed(path, error, "check permissions and free disk space, then try again")
+fn unwritable_target_error(path: &Path, error: &dyn Display) -> OperatorError {
+    migration_error(path, error, "check permissions and free disk space, then try again")
 }
 
-fn already_current(path: &Path) -> OperatorError {
-    failed(path, &"it is already in the current format", "no migration is needed")
+fn already_current_error(path: &Path) -> OperatorError {
+    migration_error(path, &"it is already in the current format", "no migration is needed")
 }

@@ -12,8 +12,8 @@ use strowger_platform::object_store::Backend;
 use strowger_platform::operator_error::{OperatorError, code};
 
 use super::{
-    RestoreOptions, Restored, bootstrap_cluster, failed, missing_files, prepare_data_dir, print_check, read_key_file,
-    select_later,
+    RestoreOptions, Restored, bootstrap_cluster, missing_files, prepare_data_dir, print_check, read_key_file,
+    restore_error, select_later,
 };
 use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
@@ -55,14 +55,14 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let later = select_later(options, &manifest, recovery.later_state(manifest.position.index)?)?;
     // The files are staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) = recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
-    let bytes = rows.metadata().map_err(failed)?.len();
+    let bytes = rows.metadata().map_err(restore_error)?.len();
     missing_files::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
     let Some(config) = &config else {
         print_check(&manifest, bytes, &later, &losses);
         return Ok(());
     };
     for directory in ["blobs", "recordings", "attachments"].into_iter().filter(|name| scratch.0.join(name).exists()) {
-        std::fs::rename(scratch.0.join(directory), config.data.join(directory)).map_err(failed)?;
+        std::fs::rename(scratch.0.join(directory), config.data.join(directory)).map_err(restore_error)?;
     }
     let old_key = Some(read_key_file(key_file)?.0);
     bootstrap_cluster(config, Restored { manifest, rows, bytes, samples, later, old_key })
@@ -116,11 +116,11 @@ fn open(backend: Backend, key_file: &Path, timeline: Option<u64>) -> Result<Cata
     Catalog::open(&archive.expect("the key was parsed"), timeline)
 }
 
-/// Without an offset, the time is in the site's `zone`.
+/// Parses `--until`. A time without a UTC offset is interpreted in the site's time `zone`.
 fn parse_time(text: &str, zone: &str) -> Result<TimeMs, OperatorError> {
     let local = || {
         let zone = if zone.is_empty() { TimeZone::UTC } else { TimeZone::get(zone).ok()? };
-        // A date alone could mean its start or its end.
+        // Reject a date without a time, which could mean the start or the end of the day.
         let time: DateTime = text.parse().ok().filter(|_| text.contains(':'))?;
         zone.to_ambiguous_timestamp(time).unambiguous().ok()
     };
@@ -136,12 +136,12 @@ fn parse_time(text: &str, zone: &str) -> Result<TimeMs, OperatorError> {
 struct Scratch(PathBuf);
 
 impl Scratch {
-    /// In the data directory, or else in the system's temporary one.
+    /// Creates it in the data directory if one is given, and otherwise in the system's temporary directory.
     fn create(data: Option<&Path>) -> Result<Self, OperatorError> {
         let parent = data.map_or_else(std::env::temp_dir, Path::to_owned);
         let path = parent.join(format!("strowger-restore-{}", rand::random::<u64>()));
         let created = std::fs::DirBuilder::new().mode(0o700).create(&path);
-        created.map_err(|error| failed(error).at(path.display().to_string()))?;
+        created.map_err(|error| restore_error(error).at(path.display().to_string()))?;
         Ok(Self(path))
     }
 }

@@ -86,20 +86,20 @@ fn incomplete_replicas(row: &RecordingRow, layout: &Layout) -> Vec<NodeNumber> {
     registered.filter(is_short).collect()
 }
 
-/// True if the row would accept a new replica with this many samples. It would not if one of the `holders` registered
-/// more: that node is down, and proposing less would only fill the log.
+/// True if the row would accept a new replica with this many samples. It would not if one of the `holders` registered a
+/// longer replica. That node must be down, and proposing the shorter replica would only add useless log entries.
 fn accepts_replica(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool {
     holders.is_empty() || samples >= row.samples
 }
 
-/// True if audio was captured, which gave the recording its key, and no node has reported a copy in time.
+/// True if a recording has a key, which shows that audio was captured, but no node has registered a replica in time.
 fn is_unstored(row: &RecordingRow, now: TimeMs) -> bool {
     let is_overdue = row.ended_at.is_some_and(|end| now.since(end) >= 2 * limits::RECORDING_SETTLED_MS);
     is_overdue && row.samples == 0 && !row.key.is_empty()
 }
 
-/// Runs fetches concurrently within the rate limit, so that a WAN's round trip does not lower the rate.
-async fn paced<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
+/// Runs fetches concurrently within the rate limit, so that WAN latency does not reduce throughput.
+async fn run_rate_limited<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
     let pause = fetches.iter().map(|_| limits::RECORDING_COPY_PAUSE).sum();
     join(join_all(fetches), tokio::time::sleep(pause)).await.0
 }
@@ -174,7 +174,7 @@ impl Replicator {
             if woken.contains(&Wake::All) {
                 self.recordings.forget_all_lost();
             }
-            // Any recording may now have all its replicas in one zone.
+            // After a zone change, recheck all recordings, since any of them may now have all its replicas in one zone.
             if std::mem::replace(&mut zones, self.zones()) != zones {
                 woken.insert(Wake::All);
             }
@@ -308,8 +308,8 @@ impl Replicator {
                 Some(ms) if ms < limits::RECORDING_SETTLED_MS => ReplicaStatus::Settling,
                 Some(ms) => {
                     let is_old = ms >= limits::RECORDING_REPLICATION_GRACE_MS;
-                    let has_work = self.assign(row, next, &mut result);
-                    // If no node has registered a replica by then, there is no audio.
+                    let has_work = self.queue_work(row, next, &mut result);
+                    // If no node has registered a replica within the grace period, the recording has no audio.
                     let expects_replica = is_under_replicated && (holders > 0 || !is_old);
                     if has_work || expects_replica {
                         let is_single = is_under_replicated && holders == 1 && is_old;
@@ -329,7 +329,7 @@ impl Replicator {
 
     /// Queues this node's work for a recording, and returns false if there is none. `next` is the node selected to
     /// create a replica.
-    fn assign(&self, row: &RecordingRow, next: Option<NodeId>, result: &mut ScanResult) -> bool {
+    fn queue_work(&self, row: &RecordingRow, next: Option<NodeId>, result: &mut ScanResult) -> bool {
         let bytes = self.recordings.store().file_size(row.id);
         let action = required_action(row, bytes, (NodeId(self.node), next));
         match action {
@@ -347,7 +347,7 @@ impl Replicator {
         let (mut replicas, mut not_needed) = (Vec::new(), Vec::new());
         let mut committed_at = Instant::now();
         for recording in recordings {
-            // After an outage, one batch can take many minutes.
+            // Commit the finished replicas periodically, since after an outage one batch can take many minutes.
             if committed_at.elapsed() >= limits::REPLICATION_POLL_INTERVAL {
                 let finished = std::mem::take(&mut replicas);
                 self.catalog.commit_replicas(self.node, finished).await;
@@ -377,8 +377,8 @@ impl Replicator {
         others.remove(&self.node);
         let state = self.state.read();
         let registered = state.replica_nodes(row);
-        // With enough registered replicas, one holder may be down: any other shows whether this node has audio that
-        // they lack.
+        // If enough replicas are registered, one responding holder suffices even if another is down: its chunk list
+        // shows whether this node has audio that they lack.
         let is_registered = others.iter().any(|node| registered.contains(&NodeId(*node)));
         let will_be_registered = local_audio == LocalAudio::Absent
             && others.len() >= RECORDING_REPLICAS
@@ -421,7 +421,7 @@ impl Replicator {
         }
         for window in missing.chunks(limits::RECORDING_COPY_WINDOW) {
             let fetches = window.iter().map(|(chunk, _)| chunk.fetch(&self.cluster, id));
-            for ((chunk, damaged_slot), fetched) in window.iter().zip(paced(fetches.collect()).await) {
+            for ((chunk, damaged_slot), fetched) in window.iter().zip(run_rate_limited(fetches.collect()).await) {
                 if self.store(id, fetched, *damaged_slot).await? {
                     samples += chunk.samples;
                 }
@@ -515,7 +515,7 @@ mod tests {
             let started = tokio::time::Instant::now();
             let fetches =
                 (0..limits::RECORDING_COPY_WINDOW).map(|_| async move { tokio::time::sleep(round_trip).await });
-            assert_eq!(paced(fetches.collect()).await.len(), 8);
+            assert_eq!(run_rate_limited(fetches.collect()).await.len(), 8);
             assert_eq!(started.elapsed().as_millis(), 200);
         }
     }

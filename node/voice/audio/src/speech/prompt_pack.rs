@@ -1,4 +1,5 @@
-//! System prompts from a site's prompt pack: the built-in sentences, with the pack's recordings and number rules.
+//! Renders system prompts from a site's prompt pack. The phrases have the built-in structure, but use the pack's
+//! recordings and number rules.
 
 use strowger_model::ivr::announcement::{self, Announcement, Language, PromptToken};
 use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
@@ -11,7 +12,8 @@ use crate::speech::cache::AudioCache;
 use crate::speech::limits;
 use crate::speech::system_prompts::{self, SystemPrompts};
 
-/// Optional prompts that only add a menu option. Omitting them is better than switching language.
+/// Optional prompts that only announce an extra menu option. If a pack lacks one, it is skipped, which is better than
+/// switching to English mid-menu.
 const MENU_HINTS: [PromptToken; 3] = ["mail-operator", "mail-keep-choice", "mail-options-choice"];
 
 /// A phrase built from system prompts.
@@ -63,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn english_replaces_neither_omitted_fragments_nor_menu_hints() {
+    fn omitted_fragments_and_menu_hints_have_no_english_fallback() {
         assert_eq!(english_fallback("night-on"), Some("night-on"));
         assert_eq!(english_fallback("in-line"), None);
         for hint in MENU_HINTS {

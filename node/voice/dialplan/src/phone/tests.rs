@@ -3,7 +3,7 @@
 use super::*;
 
 /// The numbering of a site such as `DE` or, with an area, `DE 30`.
-fn site(name: &str) -> Numbering {
+fn site_numbering(name: &str) -> Numbering {
     let (iso_code, area) = name.split_once(' ').unwrap_or((name, ""));
     countries::lookup(iso_code).map_or_else(Numbering::default, |country| Numbering {
         country: country.code.to_owned(),
@@ -40,7 +40,7 @@ fn labels_extensions_and_separators_are_stripped() {
         "\u{202a}+49 89 99998123\u{202c}",
         "０８９－９９９９８１２３",
     ] {
-        assert_eq!(parse(&site("DE"), text), Ok(number("+498999998123")), "{text}");
+        assert_eq!(parse(&site_numbering("DE"), text), Ok(number("+498999998123")), "{text}");
     }
 }
 
@@ -61,7 +61,7 @@ fn national_formats_are_parsed() {
         ("US", "33 1 99 00 12 34", "+33199001234"),
         ("IN", "9123456780", "+919123456780"),
     ] {
-        assert_eq!(parse(&site(name), text), Ok(number(expected)), "{text}");
+        assert_eq!(parse(&site_numbering(name), text), Ok(number(expected)), "{text}");
     }
 }
 
@@ -82,9 +82,9 @@ fn parsing_matches_live_call_normalisation() {
         ("GB", "0800 1111"),
         ("DK", "32 12 34 56"),
     ] {
-        let live = numbering::e164(&site(name), text).expect(text);
-        assert_eq!(parse(&site(name), text), Ok(live), "{text}");
-        assert!(corrections(&site(name), live).is_empty(), "{text}");
+        let live = numbering::e164(&site_numbering(name), text).expect(text);
+        assert_eq!(parse(&site_numbering(name), text), Ok(live), "{text}");
+        assert!(corrections(&site_numbering(name), live).is_empty(), "{text}");
     }
 }
 
@@ -108,7 +108,7 @@ fn parse_errors_state_the_cause() {
         ("DE", "089 99998123 or 089 99998124", "one number"),
         ("CN", "13900139000@example.com", "one number"),
     ] {
-        let message = parse(&site(name), text).expect_err(text);
+        let message = parse(&site_numbering(name), text).expect_err(text);
         assert!(message.contains(cause), "{message}");
     }
 }
@@ -124,8 +124,8 @@ fn corrections_and_malformed_ranges_agree() {
         ("IN", "+9123456780", "+919123456780"),
     ] {
         let (stored, real) = (number(stored), number(real));
-        assert!(corrections(&site(name), stored).contains(&real), "{stored}");
-        let ranges = malformed_ranges(&site(name), real);
+        assert!(corrections(&site_numbering(name), stored).contains(&real), "{stored}");
+        let ranges = malformed_ranges(&site_numbering(name), real);
         assert!(ranges.iter().any(|range| range.contains(&stored)), "{stored}");
     }
 }

@@ -28,7 +28,7 @@ const EXTENSIBLE: u16 = 0xfffe;
 pub(crate) struct Riff<'a> {
     format: &'a [u8],
     samples: &'a [u8],
-    /// The length of `data` was a placeholder, as written to a pipe.
+    /// The `data` chunk has a placeholder length, as encoders write when their output is a pipe.
     is_piped: bool,
 }
 
@@ -72,7 +72,7 @@ impl<'a> Riff<'a> {
 
     /// Decodes to 8 kHz mono.
     pub(super) fn decode(&self) -> Result<Vec<i16>, ClipError> {
-        let (channels, block, bits) = (self.word(2), self.word(12), self.word(14));
+        let (channels, block, bits) = (self.format_field_u16(2), self.format_field_u16(12), self.format_field_u16(14));
         let rate = u32::from_le_bytes(field(self.format, 4));
         let is_adpcm = match (self.tag(), bits) {
             (MS_ADPCM | IMA_ADPCM, 4) => true,
@@ -111,7 +111,7 @@ impl<'a> Riff<'a> {
     fn header(&self, is_adpcm: bool, length: usize) -> Vec<u8> {
         let size = |value: usize| u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes();
         // Only ADPCM needs the extension of the `fmt ` chunk.
-        let extension = if is_adpcm { self.word(16) } else { 0 };
+        let extension = if is_adpcm { self.format_field_u16(16) } else { 0 };
         let mut header = b"RIFF\xff\xff\xff\xffWAVEfmt ".to_vec();
         header.extend(size(18 + extension));
         header.extend(self.tag().to_le_bytes());
@@ -132,7 +132,7 @@ impl<'a> Riff<'a> {
     }
 
     /// A 16-bit field of the `fmt ` chunk.
-    fn word(&self, offset: usize) -> usize {
+    fn format_field_u16(&self, offset: usize) -> usize {
         usize::from(u16::from_le_bytes(field(self.format, offset)))
     }
 }

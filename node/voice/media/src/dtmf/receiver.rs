@@ -1,8 +1,9 @@
-//! Turns telephone events (RFC 4733) into digits.
+//! Turns telephone events (RFC 4733) into DTMF digits.
 //!
-//! A press is reported once: with its first end packet or, if those are lost, when the next press begins or after a
-//! timeout. The RFC identifies a press by its timestamp, but senders reuse it, advance it within a press or restart it.
-//! So the event code, marker, duration and sequence number count too.
+//! Each key press is reported once, normally on its first end packet. If the end packets are lost, it is reported when
+//! the next press begins or after a timeout. The RFC identifies a press by its timestamp, but real senders reuse
+//! timestamps, advance them within a press or reset them. The receiver therefore also compares the event code, marker,
+//! duration and sequence number.
 
 use std::time::Instant;
 
@@ -12,9 +13,11 @@ use crate::rtp::Packet;
 use crate::types::Digit;
 use crate::{limits, rtp_clock};
 
-/// Two presses begin further apart than this: 40 ms of tone and 40 ms of pause (ITU-T Q.24).
+/// Maximum timestamp drift within one key press. Separate presses start at least 80 ms apart: 40 ms of tone and 40 ms
+/// of pause (ITU-T Q.24).
 const DRIFT_MS_MAX: u32 = 60;
-/// A longer press continues in another segment (RFC 4733 §2.5.1.3).
+/// Maximum duration of one event segment, in timestamp units. A longer press continues in another segment (RFC 4733
+/// §2.5.1.3).
 const SEGMENT: u32 = 0xffff;
 
 /// A digit and how long it was held, in milliseconds.
@@ -34,7 +37,7 @@ pub(crate) enum EventPosition {
 
 #[derive(Debug, Default)]
 pub(crate) struct DigitReceiver {
-    /// The latest press, as far as its packets describe it.
+    /// The latest key press, merged from the packets received for it so far.
     latest: Option<EventPacket>,
     /// The press before it, whose end packets may still be repeated.
     previous: Option<EventPacket>,
@@ -62,13 +65,14 @@ impl DigitReceiver {
         self.rate_ratio = rtp_clock::rate_ratio(clock_rate);
     }
 
-    /// Reads an event packet. It can end two digits: the one before, if its end packets were lost, and its own.
+    /// Processes an event packet. Returns up to two completed digits: the previous one, if its end packets were lost,
+    /// and the packet's own.
     pub(crate) fn receive(&mut self, packet: &Packet<'_>, now: Instant) -> (EventPosition, [Option<ReceivedDigit>; 2]) {
-        let Some(mut report) = EventPacket::parse(packet, now) else {
+        let Some(mut incoming) = EventPacket::parse(packet, now) else {
             return (EventPosition::Stray, [None, None]);
         };
-        let latest = self.latest.unwrap_or(report);
-        let position = self.position(&report);
+        let latest = self.latest.unwrap_or(incoming);
+        let position = self.position(&incoming);
         let mut previous = None;
         match position {
             EventPosition::Stray => return (position, [None, None]),
@@ -78,15 +82,15 @@ impl DigitReceiver {
             }
             EventPosition::Segment => self.pending = self.pending.map(|sum| sum.saturating_add(SEGMENT)),
             EventPosition::Within => {
-                report.duration = report.duration.max(latest.duration);
-                report.end |= latest.end;
-                if !report.follows(&latest) {
-                    (report.sequence, report.timestamp) = (latest.sequence, latest.timestamp);
+                incoming.duration = incoming.duration.max(latest.duration);
+                incoming.end |= latest.end;
+                if !incoming.follows(&latest) {
+                    (incoming.sequence, incoming.timestamp) = (latest.sequence, latest.timestamp);
                 }
             }
         }
-        self.latest = Some(report);
-        let current = if report.end { self.finish() } else { None };
+        self.latest = Some(incoming);
+        let current = if incoming.end { self.finish() } else { None };
         (position, [previous, current])
     }
 
@@ -112,27 +116,27 @@ impl DigitReceiver {
         UNITS_PER_MS * self.rate_ratio.max(1)
     }
 
-    fn position(&self, report: &EventPacket) -> EventPosition {
+    fn position(&self, incoming: &EventPacket) -> EventPosition {
         let Some(latest) = &self.latest else {
             return EventPosition::Start;
         };
-        // Test tools replay one capture for each digit, with all its numbers.
-        if report.marker && latest.end && latest.has_timed_out(report.at) {
+        // Test tools replay the same packet capture for each digit, so timestamps and sequence numbers repeat.
+        if incoming.marker && latest.end && latest.has_timed_out(incoming.at) {
             return EventPosition::Start;
         }
-        if report.identity() == latest.identity() {
-            return if report.is_new_press(latest) { EventPosition::Start } else { EventPosition::Within };
+        if incoming.identity() == latest.identity() {
+            return if incoming.is_new_press(latest) { EventPosition::Start } else { EventPosition::Within };
         }
-        let step = report.timestamp.wrapping_sub(latest.timestamp);
-        let is_previous = self.previous.is_some_and(|previous| previous.identity() == report.identity());
-        let is_repeated = is_previous && !report.marker && (report.end || step != 0);
-        let is_reordered = !report.follows(latest) && (step as i32) <= 0;
+        let step = incoming.timestamp.wrapping_sub(latest.timestamp);
+        let is_previous = self.previous.is_some_and(|previous| previous.identity() == incoming.identity());
+        let is_repeated = is_previous && !incoming.marker && (incoming.end || step != 0);
+        let is_reordered = !incoming.follows(latest) && (step as i32) <= 0;
         let is_full = !latest.end && latest.duration > SEGMENT / 2;
         if is_repeated || is_reordered {
             EventPosition::Stray
-        } else if report.event == latest.event && step == SEGMENT && is_full {
+        } else if incoming.event == latest.event && step == SEGMENT && is_full {
             EventPosition::Segment
-        } else if report.continues(latest, DRIFT_MS_MAX * self.units_per_ms()) {
+        } else if incoming.continues(latest, DRIFT_MS_MAX * self.units_per_ms()) {
             EventPosition::Within
         } else {
             EventPosition::Start

@@ -44,8 +44,8 @@ impl FeatureCodeGuard {
     }
 }
 
-/// The timestamp with which a digit is relayed. The peer gets one increasing timestamp per digit, whatever the sender
-/// does.
+/// The timestamp with which a digit is relayed. All packets of a digit get the same one, and it increases with each
+/// digit even if the sender's does not.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EventStart {
     stream: u32,
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     /// The digits that are withheld, given each digit's delay in ms after the previous one.
-    fn held(enabled: bool, digits: &[(u64, char)]) -> String {
+    fn withheld_digits(enabled: bool, digits: &[(u64, char)]) -> String {
         let (mut now, mut guard) = (Instant::now(), FeatureCodeGuard::default());
         guard.enabled = enabled;
         let held = digits.iter().filter(|(after_ms, key)| {
@@ -257,10 +257,10 @@ mod tests {
     #[test]
     fn star_after_a_pause_holds_the_digit_sequence() {
         let menu = [(0, '1'), (300, '*'), (300, '2')];
-        assert_eq!(held(true, &menu), "", "input for a remote IVR");
+        assert_eq!(withheld_digits(true, &menu), "", "input for a remote IVR");
         let code = [(0, '*'), (2_000, '2'), (300, '7'), (2_600, '8')];
-        assert_eq!(held(true, &code), "*27");
-        assert_eq!(held(true, &[(0, '5'), (2_600, '*')]), "*");
-        assert_eq!(held(false, &code), "");
+        assert_eq!(withheld_digits(true, &code), "*27");
+        assert_eq!(withheld_digits(true, &[(0, '5'), (2_600, '*')]), "*");
+        assert_eq!(withheld_digits(false, &code), "");
     }
 }

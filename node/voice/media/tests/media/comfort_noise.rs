@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, TIMEOUT, local};
+use crate::common::{Phone, TIMEOUT, loopback};
 use strowger_media::{Codec, EngineConfig, Event, LegKey, RecordingChunk, RecordingKey, SimulatedEngine};
 
 /// A byte of loud speech in µ-law.
@@ -89,7 +89,7 @@ fn rms(audio: &[u8]) -> f64 {
 #[test]
 fn dtx_pauses_are_filled_with_comfort_noise() {
     let mut harness = Harness::new();
-    let join = |key, codec| Phone::join(&harness.media.engine, key, local(2), codec);
+    let join = |key, codec| Phone::join(&harness.media.engine, key, loopback(2), codec);
     let mut caller = join(1, Codec::Pcmu);
     let (agent, supervisor) = (join(2, Codec::Pcma), join(3, Codec::Pcma));
     let engine = &harness.media.engine;
@@ -114,7 +114,7 @@ fn dtx_pauses_are_filled_with_comfort_noise() {
     assert!((43..=48).contains(&packets), "{packets} packets of noise");
     let (soft, _) = received_noise(&supervisor);
     assert!((12.0..25.0).contains(&soft), "{soft}");
-    // A dead phone stops the same way, so the normal timeout applies.
+    // A crashed phone also stops without a comfort noise packet, so the normal timeout applies.
     harness.pause(&mut caller, 1_200);
     assert!(harness.reported_missing(caller.leg));
     for phone in [&agent, &supervisor] {

@@ -13,7 +13,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(10);
 /// frame.
 pub const TONES: [u16; 3] = [500, 900, 1_300];
 
-pub fn local(last: u8) -> IpAddr {
+pub fn loopback(last: u8) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(127, 0, 0, last))
 }
 
@@ -63,7 +63,7 @@ impl Phone {
 
     /// Another socket that sends to the same leg.
     pub fn for_leg(leg: LegKey, to: SocketAddr) -> Self {
-        Self::from_host(local(1), leg, to)
+        Self::from_host(loopback(1), leg, to)
     }
 
     /// Like `for_leg`, from another host.

@@ -9,7 +9,8 @@ use strowger_media::{Codec, Event};
 use crate::impaired::rtp;
 use crate::rig::{LISTENER, Rig, TALKER, TimedPacket};
 
-/// In-band digits 2, 5, 5 and 0, each 120 ms with an equal pause. With `has_event`, the fives are also sent as events.
+/// Packets with the in-band digits 2, 5, 5 and 0, each 120 ms long and followed by an equal pause. With `has_event`,
+/// the fives are also sent as telephone events.
 fn pin_packets(codec: Codec, has_event: bool) -> Vec<TimedPacket> {
     let (mut encoder, rate) = (PhoneCodec::new(codec), PhoneCodec::sample_rate(codec));
     let step = u64::from(codec.clock_rate()) / 50;
@@ -30,7 +31,7 @@ fn pin_packets(codec: Codec, has_event: bool) -> Vec<TimedPacket> {
     packets
 }
 
-fn digits(rig: &mut Rig, packets: &[TimedPacket]) -> String {
+fn detected_digits(rig: &mut Rig, packets: &[TimedPacket]) -> String {
     rig.run(packets, 1_300);
     let events = std::iter::from_fn(|| rig.media.events.recv_timeout(Duration::ZERO).ok().flatten());
     events
@@ -44,19 +45,19 @@ fn digits(rig: &mut Rig, packets: &[TimedPacket]) -> String {
 #[test]
 fn inband_dtmf_is_detected_in_ivr() {
     for codec in Codec::ALL {
-        assert_eq!(digits(&mut Rig::new([codec; 2]), &pin_packets(codec, false)), "2550", "{codec:?}");
+        assert_eq!(detected_digits(&mut Rig::new([codec; 2]), &pin_packets(codec, false)), "2550", "{codec:?}");
     }
 }
 
 #[test]
 fn digit_sent_as_tone_and_event_counts_once() {
-    assert_eq!(digits(&mut Rig::new([Codec::Pcma; 2]), &pin_packets(Codec::Pcma, true)), "2550");
+    assert_eq!(detected_digits(&mut Rig::new([Codec::Pcma; 2]), &pin_packets(Codec::Pcma, true)), "2550");
 }
 
 #[test]
 fn inband_dtmf_passes_through_a_bridge_undetected() {
     let (mut rig, packets) = (Rig::new([Codec::Pcma; 2]), pin_packets(Codec::Pcma, false));
     rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
-    assert_eq!(digits(&mut rig, &packets), "");
+    assert_eq!(detected_digits(&mut rig, &packets), "");
     assert_eq!(rig.received[1][3].1[12..], packets[3].1[12..]);
 }

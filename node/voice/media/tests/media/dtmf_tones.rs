@@ -1,6 +1,6 @@
 //! In-band DTMF, and digits that must not reach the bridged peer.
 
-use crate::common::{Phone, RtpPacket, engine, local, wait_for_event};
+use crate::common::{Phone, RtpPacket, engine, loopback, wait_for_event};
 use strowger_media::{Codec, Digit, DtmfTransport, Event, LegMedia};
 
 /// Echoes received packets back.
@@ -15,7 +15,7 @@ fn echo(phone: &mut Phone, packets: &[RtpPacket]) {
 #[test]
 fn generated_inband_digit_is_detected_when_echoed() {
     let (engine, events) = engine(30_370..=30_379, 1);
-    let mut trunk = Phone::open(&engine, 1, local(2));
+    let mut trunk = Phone::open(&engine, 1, loopback(2));
     let media = LegMedia {
         dtmf_transport: DtmfTransport::Tones,
         dtmf_payload_type: None,
@@ -23,7 +23,7 @@ fn generated_inband_digit_is_detected_when_echoed() {
         ..trunk.media(Codec::Pcma)
     };
     engine.configure(trunk.leg, media).expect("configures");
-    let phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let phone = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(trunk.leg, phone.leg).expect("bridges");
     let star = Digit::from_char('*').expect("valid digit");
     engine.send_digit(trunk.leg, star, 100).expect("sends");
@@ -50,12 +50,12 @@ fn generated_inband_digit_is_detected_when_echoed() {
     assert_eq!(phone.recv().payload, packets[0].payload);
 }
 
-/// Some phones send a digit as an event and in-band at the same time.
+/// Some phones send a digit as a telephone event and in-band at the same time.
 #[test]
 fn audio_during_a_telephone_event_is_muted() {
     let (engine, _events) = engine(30_380..=30_389, 1);
-    let mut phone = Phone::join(&engine, 1, local(2), Codec::Pcma);
-    let other = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut phone = Phone::join(&engine, 1, loopback(2), Codec::Pcma);
+    let other = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(phone.leg, other.leg).expect("bridges");
     let event_start = phone.timestamp;
     phone.send_rtp(101, &[5, 0x0a, 0, 160]);
@@ -76,8 +76,8 @@ fn audio_during_a_telephone_event_is_muted() {
 #[test]
 fn repeated_end_packets_do_not_reach_a_newly_bridged_peer() {
     let (engine, events) = engine(30_680..=30_689, 1);
-    let mut phone = Phone::join(&engine, 1, local(2), Codec::Pcma);
-    let other = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut phone = Phone::join(&engine, 1, loopback(2), Codec::Pcma);
+    let other = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     let end = |phone: &mut Phone| {
         phone.sequence = phone.sequence.wrapping_add(1);
         phone.send_rtp(101, &[11, 0x8a, 1, 64]);
@@ -101,8 +101,8 @@ fn repeated_end_packets_do_not_reach_a_newly_bridged_peer() {
 #[test]
 fn possible_feature_codes_are_withheld_from_the_peer() {
     let (engine, events) = engine(30_390..=30_399, 1);
-    let mut phone = Phone::join(&engine, 1, local(2), Codec::Pcma);
-    let mut other = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut phone = Phone::join(&engine, 1, loopback(2), Codec::Pcma);
+    let mut other = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.intercept_feature_codes(phone.leg, true).expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
     let press = |phone: &mut Phone, code: u8| {

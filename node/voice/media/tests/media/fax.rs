@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::common::{Phone, engine, local, wait_for_event};
+use crate::common::{Phone, engine, loopback, wait_for_event};
 use strowger_media::{Codec, DtmfTransport, Engine, EngineConfig, Event, LegMedia, limits};
 
 /// A T.38 endpoint.
 fn gateway(engine: &Engine, key: u128) -> Phone {
-    let phone = Phone::open(engine, key, local(2));
+    let phone = Phone::open(engine, key, loopback(2));
     switch_to_fax(engine, &phone);
     phone
 }
@@ -44,7 +44,7 @@ fn t38_datagrams_are_relayed_unchanged_both_ways() {
         }
     }
     // Foreign and oversized datagrams are dropped.
-    let third_party = Phone::from_host(local(9), a.leg, a.to);
+    let third_party = Phone::from_host(loopback(9), a.leg, a.to);
     third_party.send_raw(&[0, 66, 1, 2, 3]);
     a.send_raw(&[0; 1_600]);
     a.send_raw(&[0, 51]);
@@ -76,7 +76,7 @@ fn fax_behind_nat_latches_on_the_first_datagram() {
     assert_eq!(recv_datagram(&actual), [0, 2]);
 }
 
-/// Otherwise the call of a fax machine that lost power would never end.
+/// Without the timeout, a call to a fax machine that has lost power would never end.
 #[test]
 fn rtp_timeout_applies_to_fax() {
     let config =
@@ -92,7 +92,7 @@ fn rtp_timeout_applies_to_fax() {
 fn nothing_is_relayed_between_fax_and_audio_legs() {
     let (engine, _events) = engine(30_510..=30_519, 1);
     let gateway = gateway(&engine, 1);
-    let mut phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut phone = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(gateway.leg, phone.leg).expect("bridges");
     gateway.send_raw(&[0, 1, 2, 3]);
     gateway.wait_until_received(&engine, 1);
@@ -110,7 +110,7 @@ fn nothing_is_relayed_between_fax_and_audio_legs() {
 fn g711_fax_passes_through_unchanged() {
     let (engine, _events) = engine(30_520..=30_529, 1);
     // One side has no telephone events, so in-band DTMF detection runs on its audio.
-    let mut machine = Phone::open(&engine, 1, local(2));
+    let mut machine = Phone::open(&engine, 1, loopback(2));
     let media = LegMedia {
         dtmf_transport: DtmfTransport::Tones,
         dtmf_payload_type: None,
@@ -118,7 +118,7 @@ fn g711_fax_passes_through_unchanged() {
         ..machine.media(Codec::Pcma)
     };
     engine.configure(machine.leg, media).expect("configures");
-    let mut carrier = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut carrier = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(machine.leg, carrier.leg).expect("bridges");
     let mut noise = 1_u32;
     for _ in 0..100 {

@@ -1,9 +1,10 @@
-//! G.722 phones, which use an independent codec implementation and are checked by the tones they receive.
+//! Tests with G.722 phones that use an independent codec implementation. Received audio is checked by its tone
+//! frequency.
 
 use std::f64::consts::TAU;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, engine, local};
+use crate::common::{Phone, engine, loopback};
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::pcmu::{PcmuDecoder, PcmuEncoder};
 use audio_codec::{Decoder, Encoder};
@@ -13,7 +14,7 @@ use strowger_media::{Codec, Recorder, RecordingChunk, RecordingKey, Tone};
 const PACKETS: usize = 50;
 
 /// A tone encoded as packets.
-fn packets(hz: f64, codec: Codec) -> Vec<Vec<u8>> {
+fn tone_packets(hz: f64, codec: Codec) -> Vec<Vec<u8>> {
     let (rate, mut encoder): (u32, Box<dyn Encoder>) = match codec {
         Codec::G722 => (16_000, Box::new(G722Encoder::new())),
         Codec::Pcmu | Codec::Pcma => (8_000, Box::new(PcmuEncoder::new())),
@@ -83,8 +84,8 @@ fn received_power_ratio(phone: &Phone, hz: f64, codec: Codec) -> f64 {
 #[test]
 fn g722_to_g722_is_relayed_unchanged() {
     let (engine, _events) = engine(30_470..=30_475, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::G722);
-    let b = Phone::join(&engine, 2, local(2), Codec::G722);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::G722);
+    let b = Phone::join(&engine, 2, loopback(2), Codec::G722);
     engine.bridge(a.leg, b.leg).expect("bridges");
     for byte in [0x5a, 0x00, 0xff] {
         a.send_frame(Codec::G722, byte);
@@ -98,12 +99,12 @@ fn g722_to_g722_is_relayed_unchanged() {
 #[test]
 fn g722_and_g711_are_transcoded() {
     let (engine, _events) = engine(30_476..=30_481, 1);
-    let mut g722_phone = Phone::join(&engine, 1, local(2), Codec::G722);
-    let mut g711_phone = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut g722_phone = Phone::join(&engine, 1, loopback(2), Codec::G722);
+    let mut g711_phone = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(g722_phone.leg, g711_phone.leg).expect("bridges");
     send_paced(&mut [
-        (&mut g722_phone, packets(700.0, Codec::G722), Codec::G722),
-        (&mut g711_phone, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
+        (&mut g722_phone, tone_packets(700.0, Codec::G722), Codec::G722),
+        (&mut g711_phone, tone_packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
     let ratios = [
         received_power_ratio(&g711_phone, 700.0, Codec::Pcmu),
@@ -117,8 +118,8 @@ fn g722_and_g711_are_transcoded() {
 #[test]
 fn music_mixes_and_recordings_work_with_g722() {
     let (engine, _events) = engine(30_482..=30_487, 1);
-    let mut g722_phone = Phone::join(&engine, 1, local(2), Codec::G722);
-    let mut g711_phone = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut g722_phone = Phone::join(&engine, 1, loopback(2), Codec::G722);
+    let mut g711_phone = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     let music = Tone::Sine(900).clip();
     engine.hold_music(g722_phone.leg, music).expect("plays");
     let ratio = received_power_ratio(&g722_phone, 900.0, Codec::G722);
@@ -133,8 +134,8 @@ fn music_mixes_and_recordings_work_with_g722() {
     engine.mix(g722_phone.leg, &[g711_phone.leg]).expect("mixes");
     engine.mix(g711_phone.leg, &[g722_phone.leg]).expect("mixes");
     send_paced(&mut [
-        (&mut g722_phone, packets(700.0, Codec::G722), Codec::G722),
-        (&mut g711_phone, packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
+        (&mut g722_phone, tone_packets(700.0, Codec::G722), Codec::G722),
+        (&mut g711_phone, tone_packets(1_100.0, Codec::Pcmu), Codec::Pcmu),
     ]);
     recorder.stop(key);
     let ratios = [

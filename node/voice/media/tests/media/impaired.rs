@@ -1,4 +1,4 @@
-//! Recording, transcoding and mixing on impaired networks, on virtual time.
+//! Tests recording, transcoding and mixing with network stalls, reordering and loss, on virtual time.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use crate::rig::{LISTENER, Rig, TALKER, TimedPacket};
 
 const CODECS: [Codec; 3] = [Codec::Pcma, Codec::G722, Codec::Opus];
 const SILENCE: u8 = 0xd5;
-/// Two loud A-law values.
+/// Two loud A-law values: `PUBLIC` may be recorded, and `SECRET` stands for masked audio.
 const PUBLIC: u8 = 0xb0;
 const SECRET: u8 = 0x30;
 
-/// Sequence numbers and timestamps wrap shortly after the start.
+/// Builds an RTP packet. The sequence number and timestamp are offset so that they wrap shortly after the start.
 pub fn rtp(payload_type: u8, sequence: u64, timestamp: u64, payload: &[u8]) -> Vec<u8> {
     let sequence = (sequence as u16).wrapping_sub(12).to_be_bytes();
     let timestamp = (timestamp as u32).wrapping_sub(4_800).to_be_bytes();
@@ -34,7 +34,7 @@ fn sweep(codec: Codec, count: u64) -> Vec<TimedPacket> {
     (0..count).map(packet).collect()
 }
 
-fn levels(count: u64, level: impl Fn(u64) -> u8) -> Vec<TimedPacket> {
+fn constant_level_packets(count: u64, level: impl Fn(u64) -> u8) -> Vec<TimedPacket> {
     (0..count).map(|n| (n * 20, rtp(8, n, n * 160, &[level(n * 20); 160]))).collect()
 }
 
@@ -110,7 +110,7 @@ fn recording_keeps_time_across_restarts_jumps_and_pauses() {
         ("mute with a stopped clock", 1, 3_200, 600, 0x80),
         ("hold with a stopped clock", 1, 3_200, 2_000, 0),
     ] {
-        let mut packets = levels(20, |_| PUBLIC);
+        let mut packets = constant_level_packets(20, |_| PUBLIC);
         for n in 0..20 {
             let flag = if n == 0 { marker } else { 0 };
             let mut packet = rtp(8 | flag, 20 + n, timestamp + n * 160, &[SECRET; 160]);
@@ -126,7 +126,7 @@ fn recording_keeps_time_across_restarts_jumps_and_pauses() {
 
 #[test]
 fn recording_follows_a_drifting_clock() {
-    let packets = levels(1_000, |ms| if ms < 19_800 { SILENCE } else { PUBLIC });
+    let packets = constant_level_packets(1_000, |ms| if ms < 19_800 { SILENCE } else { PUBLIC });
     for percent in [99, 101] {
         let audio = record(Codec::Pcma, &delayed(&packets, |ms| ms * percent / 100), 20_400);
         let (start, length) = span_of(&audio, PUBLIC);
@@ -138,7 +138,7 @@ fn recording_follows_a_drifting_clock() {
 #[test]
 fn masked_audio_is_not_recorded_however_late_it_arrives() {
     let masked = 550..1_250;
-    let packets = levels(100, |ms| if masked.contains(&ms) { SECRET } else { PUBLIC });
+    let packets = constant_level_packets(100, |ms| if masked.contains(&ms) { SECRET } else { PUBLIC });
     for stall in [0..0, 400..900, 900..1_500, 400..1_500] {
         let packets = stalled(&packets, stall.clone());
         let mut rig = Rig::new([Codec::Pcma; 2]);
@@ -156,7 +156,7 @@ fn masked_audio_is_not_recorded_however_late_it_arrives() {
 #[test]
 fn masked_audio_of_a_mixed_leg_is_not_streamed() {
     let resumed = 1_240;
-    let packets = levels(100, |ms| if ms < resumed { SECRET } else { PUBLIC });
+    let packets = constant_level_packets(100, |ms| if ms < resumed { SECRET } else { PUBLIC });
     for stall in [0..0, 1_160..1_260, 1_100..1_300, 900..1_250, 900..1_500] {
         let packets = stalled(&packets, stall.clone());
         let mut rig = Rig::new([Codec::Pcma; 2]);
@@ -169,7 +169,7 @@ fn masked_audio_of_a_mixed_leg_is_not_streamed() {
         for end in (resumed..1_900).step_by(20) {
             rig.run(&packets, end + 60);
             let [frame, _] = tap.read(at(end), at(end + 60)).expect("the frame is still buffered");
-            // In µ-law, the secret is below 0x80 and silence is 0xff.
+            // In µ-law, the `SECRET` level is below 0x80 and silence is 0xff.
             let allowed = 0x80..=if end < 1_760 { 0xff } else { 0xc0 };
             assert!(frame.iter().all(|byte| allowed.contains(byte)), "{stall:?} at {end}");
         }
@@ -180,7 +180,7 @@ fn masked_audio_of_a_mixed_leg_is_not_streamed() {
 fn stalled_source_does_not_delay_the_chunk() {
     let mut rig = Rig::new([Codec::Pcma; 2]);
     rig.record(&[TALKER]);
-    rig.run(&levels(60, |_| PUBLIC), 1_750);
+    rig.run(&constant_level_packets(60, |_| PUBLIC), 1_750);
     let chunk = rig.media.chunks.recv_timeout(Duration::ZERO).expect("saved");
     assert_eq!(chunk.audio.len(), 2 * 1_200 * 8);
 }

@@ -1,4 +1,4 @@
-//! The kernel relay must be indistinguishable from the worker, and send nothing that the worker would not.
+//! Tests that the kernel relay is indistinguishable from the worker, and sends nothing that the worker would not.
 //!
 //! Each test runs in its own network namespace, and is skipped without the privileges to create one or load the
 //! program.
@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, RtpPacket, TIMEOUT, local, wait_for_event};
+use crate::common::{Phone, RtpPacket, TIMEOUT, loopback, wait_for_event};
 use nix::sched::{CloneFlags, unshare};
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -15,7 +15,8 @@ use strowger_media::{
     Codec, DtmfTransport, Engine, EngineConfig, Event, EventReceiver, LegMedia, PlayToken, Tone, limits,
 };
 
-/// The engine gets only these capabilities, under which the verifier is stricter.
+/// The engine is started with only these capabilities, because the eBPF verifier is stricter with them than with full
+/// root privileges.
 const SERVICE_CAPABILITIES: CapabilitySet = CapabilitySet::NET_ADMIN.union(CapabilitySet::BPF);
 
 struct Call {
@@ -38,15 +39,15 @@ impl Call {
         }
         unshare(CloneFlags::CLONE_NEWNET).expect("permitted for root");
         run_shell("ip link set lo up");
-        let config = EngineConfig { kernel_relay: Some(local(2)), ..EngineConfig::default() };
+        let config = EngineConfig { kernel_relay: Some(loopback(2)), ..EngineConfig::default() };
         let effective = SERVICE_CAPABILITIES;
         set_capabilities(None, CapabilitySets { effective, ..all }).expect("drops capabilities");
         let (engine, events) = Engine::start(config).expect("starts");
         set_capabilities(None, all).expect("restores capabilities");
-        let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+        let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
         // Sequence number and timestamp wrap after a hundred packets.
         (a.sequence, a.timestamp) = (u16::MAX - 100, u32::MAX - 16_000);
-        let b = Phone::join(&engine, 2, local(3), Codec::Pcmu);
+        let b = Phone::join(&engine, 2, loopback(3), Codec::Pcmu);
         engine.bridge(a.leg, b.leg).expect("bridges");
         let last = None;
         Some(Self { engine, events, a, b, last })
@@ -139,7 +140,7 @@ fn stream_and_stats_match_user_space_relay() {
     let Some(mut call) = Call::offloaded() else {
         return;
     };
-    // Several times the kernel's lead.
+    // Send several times as many packets as the kernel may relay ahead of the worker.
     let before = call.packets_in_kernel();
     let received = call.engine.stats(call.a.leg).expect("open").packets_received;
     for _ in 0..200 {
@@ -158,7 +159,7 @@ fn stream_and_stats_match_user_space_relay() {
 }
 
 #[test]
-fn burst_beyond_the_lead_arrives_complete_and_in_order() {
+fn burst_beyond_kernel_packet_limit_arrives_in_order() {
     let Some(mut call) = Call::offloaded() else {
         return;
     };
@@ -206,7 +207,7 @@ fn in_sequence_packet_from_a_third_party_is_not_relayed() {
     let Some(mut call) = Call::offloaded() else {
         return;
     };
-    for host in [local(1), local(9)] {
+    for host in [loopback(1), loopback(9)] {
         let mut third_party = Phone::from_host(host, call.a.leg, call.a.to);
         (third_party.sequence, third_party.timestamp) = (call.a.sequence, call.a.timestamp);
         third_party.send_frame(Codec::Pcmu, !(call.a.sequence as u8));
@@ -280,7 +281,7 @@ fn playback_continues_the_same_stream() {
 fn mixed_analysed_or_transcoded_audio_is_not_offloaded() {
     type Action = fn(&Call);
     let monitor: Action = |call| {
-        let third = Phone::join(&call.engine, 3, local(4), Codec::Pcmu);
+        let third = Phone::join(&call.engine, 3, loopback(4), Codec::Pcmu);
         let both = [call.a.leg, call.b.leg];
         call.engine.mix(third.leg, &both).expect("open");
     };
@@ -311,7 +312,7 @@ fn mixed_analysed_or_transcoded_audio_is_not_offloaded() {
 }
 
 #[test]
-fn checksums_stay_valid_absent_or_invalid() {
+fn kernel_relay_preserves_udp_checksum_validity() {
     let Some(mut call) = Call::offloaded() else {
         return;
     };

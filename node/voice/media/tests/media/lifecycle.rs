@@ -5,7 +5,7 @@ mod fuzz;
 use std::collections::HashSet;
 use std::time::Duration;
 
-use crate::common::{Phone, TIMEOUT, engine, local, wait_for_event};
+use crate::common::{Phone, TIMEOUT, engine, loopback, wait_for_event};
 use proptest::prelude::*;
 use strowger_media::{
     Codec, Digit, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError, OpenError, PlayToken,
@@ -33,7 +33,7 @@ fn workers_raise_their_priority_if_permitted() {
     let base_priority = getpriority_process(None).expect("readable priority");
     let allowed = std::thread::spawn(|| nice(-10)).join().expect("no panic");
     let (engine, _events) = engine(30_368..=30_369, 1);
-    engine.open(LegKey(1), local(2)).expect("free");
+    engine.open(LegKey(1), loopback(2)).expect("free");
     engine.stats(LegKey(1)).expect("the worker runs");
 
     let threads = std::fs::read_dir("/proc/self/task").expect("Linux");
@@ -49,20 +49,20 @@ fn workers_raise_their_priority_if_permitted() {
 #[test]
 fn full_pool_is_reported_and_freed_ports_are_reused_round_robin() {
     let (engine, events) = engine(30_300..=30_305, 1);
-    let ports: Vec<u16> = (1..=3).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
+    let ports: Vec<u16> = (1..=3).map(|key| engine.open(LegKey(key), loopback(2)).expect("free").rtp_port).collect();
     let mut sorted = ports.clone();
     sorted.sort_unstable();
     assert_eq!((sorted.as_slice(), engine.ports_in_use()), (&[30_300, 30_302, 30_304][..], 3));
-    let refused = engine.open(LegKey(4), local(2));
+    let refused = engine.open(LegKey(4), loopback(2));
     assert!(matches!(refused, Err(OpenError::PortsExhausted { pairs: 3, .. })), "{refused:?}");
-    engine.open(LegKey(5), local(3)).expect("another address has its own ports");
+    engine.open(LegKey(5), loopback(3)).expect("another address has its own ports");
     engine.close(LegKey(2)).expect("closes");
     wait_for_close(&events, LegKey(2));
     engine.close(LegKey(1)).expect("closes");
     wait_for_close(&events, LegKey(1));
     // The search continues after the last allocated port.
-    assert_eq!(engine.open(LegKey(6), local(2)).expect("free").rtp_port, ports[0]);
-    assert_eq!(engine.open(LegKey(7), local(2)).expect("free").rtp_port, ports[1]);
+    assert_eq!(engine.open(LegKey(6), loopback(2)).expect("free").rtp_port, ports[0]);
+    assert_eq!(engine.open(LegKey(7), loopback(2)).expect("free").rtp_port, ports[1]);
     engine.stop();
     assert_eq!(engine.ports_in_use(), 0);
 }
@@ -70,8 +70,9 @@ fn full_pool_is_reported_and_freed_ports_are_reused_round_robin() {
 #[test]
 fn ports_held_by_other_processes_are_skipped() {
     let (engine, _events) = engine(30_310..=30_315, 1);
-    let _rtcp = std::net::UdpSocket::bind((local(2), 30_311)).expect("binds");
-    let mut ports: Vec<u16> = (1..=2).map(|key| engine.open(LegKey(key), local(2)).expect("free").rtp_port).collect();
+    let _rtcp = std::net::UdpSocket::bind((loopback(2), 30_311)).expect("binds");
+    let mut ports: Vec<u16> =
+        (1..=2).map(|key| engine.open(LegKey(key), loopback(2)).expect("free").rtp_port).collect();
     ports.sort_unstable();
     assert_eq!(ports, [30_312, 30_314]);
     assert_eq!(engine.ports_in_use(), 2);
@@ -83,14 +84,14 @@ fn ports_held_by_other_processes_are_skipped() {
 #[test]
 fn specific_port_is_opened_for_failover() {
     let (engine, events) = engine(30_320..=30_325, 1);
-    assert_eq!(engine.open_at(LegKey(1).into(), local(2), 30_322).expect("free").rtp_port, 30_322);
-    let refused = engine.open_at(LegKey(2).into(), local(2), 30_322);
+    assert_eq!(engine.open_at(LegKey(1).into(), loopback(2), 30_322).expect("free").rtp_port, 30_322);
+    let refused = engine.open_at(LegKey(2).into(), loopback(2), 30_322);
     assert!(matches!(refused, Err(OpenError::PortInUse { port: 30_322, .. })));
-    let refused = engine.open_at(LegKey(2).into(), local(2), 30_323);
+    let refused = engine.open_at(LegKey(2).into(), loopback(2), 30_323);
     assert!(matches!(refused, Err(OpenError::PortOutOfRange(30_323))));
     engine.close(LegKey(1)).expect("closes");
     wait_for_close(&events, LegKey(1));
-    engine.open_at(LegKey(2).into(), local(2), 30_322).expect("free again");
+    engine.open_at(LegKey(2).into(), loopback(2), 30_322).expect("free again");
     let unassigned = "192.0.2.1".parse().expect("an address");
     let early = engine.open_at(LegKey(3).into(), unassigned, 30_322);
     assert!(early.is_ok(), "the address need not be assigned yet: {early:?}");
@@ -101,7 +102,7 @@ fn unknown_duplicate_and_closed_legs_return_specific_errors() {
     let (engine, events) = engine(30_330..=30_339, 1);
     let (leg, other) = (LegKey(1), LegKey(2));
     let unknown = Err(MediaError::UnknownLeg(leg));
-    let media = LegMedia::new((local(1), 9).into(), Codec::Pcmu);
+    let media = LegMedia::new((loopback(1), 9).into(), Codec::Pcmu);
     assert_eq!(engine.configure(leg, media), unknown);
     assert_eq!(engine.bridge(leg, other), unknown);
     assert_eq!(engine.mix(leg, &[other]), unknown);
@@ -110,8 +111,8 @@ fn unknown_duplicate_and_closed_legs_return_specific_errors() {
     assert_eq!(engine.stop_playing(leg), unknown);
     assert_eq!(engine.stats(leg), Err(MediaError::UnknownLeg(leg)));
     assert_eq!(engine.close(leg), unknown);
-    engine.open(leg, local(2)).expect("opens");
-    assert!(matches!(engine.open(leg, local(3)), Err(OpenError::AlreadyOpen(LegKey(1)))));
+    engine.open(leg, loopback(2)).expect("opens");
+    assert!(matches!(engine.open(leg, loopback(3)), Err(OpenError::AlreadyOpen(LegKey(1)))));
     assert_eq!(engine.bridge(leg, leg), Err(MediaError::SameLeg(leg)));
     assert_eq!(engine.bridge(leg, other), Err(MediaError::UnknownLeg(other)));
     let wrong = LegMedia { payload_type: 128, ..media };
@@ -120,12 +121,12 @@ fn unknown_duplicate_and_closed_legs_return_specific_errors() {
     assert_eq!(engine.close(leg), unknown);
     wait_for_close(&events, leg);
     assert_eq!(engine.ports_in_use(), 0);
-    engine.open(other, local(2)).expect("opens");
+    engine.open(other, loopback(2)).expect("opens");
     engine.stop();
     engine.stop();
     wait_for_close(&events, other);
     assert_eq!(engine.stats(other), Err(MediaError::Stopped));
-    assert!(matches!(engine.open(leg, local(2)), Err(OpenError::Stopped)));
+    assert!(matches!(engine.open(leg, loopback(2)), Err(OpenError::Stopped)));
     assert_eq!(engine.ports_in_use(), 0);
     drop(engine);
     assert_eq!(events.recv_timeout(TIMEOUT), Ok(None), "the event channel is closed");
@@ -134,7 +135,7 @@ fn unknown_duplicate_and_closed_legs_return_specific_errors() {
 #[test]
 fn rebridging_disconnects_the_old_peer() {
     let (engine, _events) = engine(30_340..=30_359, 2);
-    let mut phones: Vec<Phone> = (1..=3).map(|key| Phone::join(&engine, key, local(2), Codec::Pcmu)).collect();
+    let mut phones: Vec<Phone> = (1..=3).map(|key| Phone::join(&engine, key, loopback(2), Codec::Pcmu)).collect();
     let legs: Vec<LegKey> = phones.iter().map(|phone| phone.leg).collect();
     engine.bridge(legs[0], legs[1]).expect("bridges");
     engine.bridge(legs[0], legs[2]).expect("bridges");
@@ -167,7 +168,7 @@ enum Step {
     Stats(u128),
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step_strategy() -> impl Strategy<Value = Step> {
     let leg = 0u128..6;
     prop_oneof![
         3 => leg.clone().prop_map(Step::Open),
@@ -183,12 +184,12 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), TestCaseError> {
+fn run_step(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), TestCaseError> {
     let known = |leg: u128| open.contains(&leg);
     let (result, expected) = match *step {
         Step::Open(leg) => {
             let fresh = open.insert(leg);
-            match engine.open(LegKey(leg), local(2)) {
+            match engine.open(LegKey(leg), loopback(2)) {
                 Ok(_) => prop_assert!(fresh),
                 Err(OpenError::AlreadyOpen(_)) => prop_assert!(!fresh),
                 // Ports of closed legs are freed asynchronously.
@@ -205,7 +206,7 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
             (engine.close(LegKey(leg)), expected)
         }
         Step::Configure(leg, on) => {
-            let media = LegMedia::new((local(1), 9).into(), Codec::Pcma);
+            let media = LegMedia::new((loopback(1), 9).into(), Codec::Pcma);
             let media = LegMedia { send: on, receive: !on, ..media };
             (engine.configure(LegKey(leg), media), known(leg))
         }
@@ -238,12 +239,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_command_sequence_leaks_a_port(steps in proptest::collection::vec(step(), 1..120)) {
+    fn no_command_sequence_leaks_a_port(steps in proptest::collection::vec(step_strategy(), 1..120)) {
         // All cases use the same few ports, so a socket left open would disturb the next case.
         let (engine, events) = engine(30_360..=30_367, 2);
         let mut open = HashSet::new();
         for step in &steps {
-            run(&engine, &mut open, step)?;
+            run_step(&engine, &mut open, step)?;
         }
         for leg in &open {
             prop_assert_eq!(engine.close(LegKey(*leg)), Ok(()));
@@ -257,7 +258,7 @@ proptest! {
         prop_assert_eq!(totals.panics, 0);
         engine.stop();
         for port in 30_360..=30_367u16 {
-            prop_assert!(std::net::UdpSocket::bind((local(2), port)).is_ok());
+            prop_assert!(std::net::UdpSocket::bind((loopback(2), port)).is_ok());
         }
     }
 }

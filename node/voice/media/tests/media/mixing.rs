@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::common::{Phone, TONES, engine, local, power_ratio, send_tones, wait_for_event};
+use crate::common::{Phone, TONES, engine, loopback, power_ratio, send_tones, wait_for_event};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
 use strowger_media::{Codec, Engine, Event, LegKey, LegMedia, Tone};
 
 fn three_phones(engine: &Engine) -> Vec<Phone> {
-    let join = |key| Phone::join(engine, key, local(2), Codec::Pcmu);
+    let join = |key| Phone::join(engine, key, loopback(2), Codec::Pcmu);
     (1..=3).map(join).collect()
 }
 
@@ -146,13 +146,13 @@ fn held_and_closed_legs_leave_the_mix() {
     assert_received(&phones[0], &[1_300]);
     assert_received(&phones[1], &[500, 1_300]);
     assert!(drain_audio(&phones[2]).is_empty());
-    // A new leg with the key of a closed source is not in the mixes of that source.
+    // A new leg that reuses a closed leg's key does not join the mixes that the closed leg was in.
     engine.close(legs[2]).expect("closes");
     wait_for_event(&events, |event| match event {
         Event::Closed { leg, .. } if *leg == legs[2] => Some(()),
         _ => None,
     });
-    phones[2] = Phone::join(&engine, 3, local(2), Codec::Pcmu);
+    phones[2] = Phone::join(&engine, 3, loopback(2), Codec::Pcmu);
     settle(&engine, &phones);
     send_tones(&mut phones, 25);
     assert_received(&phones[0], &[]);
@@ -162,7 +162,7 @@ fn held_and_closed_legs_leave_the_mix() {
 #[test]
 fn empty_mix_is_silence_at_the_leg_ptime() {
     let (engine, _events) = engine(30_450..=30_459, 1);
-    let phone = Phone::open(&engine, 1, local(2));
+    let phone = Phone::open(&engine, 1, loopback(2));
     let media = LegMedia { ptime_ms: 30, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, media).expect("configures");
     engine.mix(phone.leg, &[LegKey(9)]).expect("mixes");

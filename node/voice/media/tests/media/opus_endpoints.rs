@@ -1,9 +1,9 @@
-//! Opus endpoints (RFC 7587) at the full 48 kHz, checked by the tones they receive.
+//! Tests with Opus endpoints (RFC 7587) at the full 48 kHz. Received audio is checked by its tone frequency.
 
 use std::f64::consts::TAU;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, engine, local, wait_for_event};
+use crate::common::{Phone, engine, loopback, wait_for_event};
 use opus::{Application, Bitrate, Channels};
 use strowger_media::{Clip, Codec, Digit, Event, Law, RecordingChunk, Tone};
 
@@ -16,7 +16,7 @@ const SAMPLES: usize = 960;
 const OPUS: u8 = 107;
 
 /// A tone encoded as Opus packets.
-fn packets(hz: f64) -> Vec<Vec<u8>> {
+fn opus_packets(hz: f64) -> Vec<Vec<u8>> {
     let encoder = opus::Encoder::new(48_000, Channels::Mono, Application::Voip);
     let mut encoder = encoder.expect("allocates");
     encoder.set_bitrate(Bitrate::Bits(24_000)).expect("supported");
@@ -39,12 +39,12 @@ fn alaw_packets(hz: f64) -> Vec<Vec<u8>> {
 
 /// Sends the next Opus packet.
 fn send_opus(phone: &mut Phone, packet: &[u8]) {
-    skip(phone);
+    skip_packet(phone);
     phone.send_rtp(OPUS, packet);
 }
 
 /// Advances the stream by one packet, as if it were lost.
-fn skip(phone: &mut Phone) {
+fn skip_packet(phone: &mut Phone) {
     phone.sequence = phone.sequence.wrapping_add(1);
     phone.timestamp = phone.timestamp.wrapping_add(TICKS);
 }
@@ -87,11 +87,11 @@ fn received_power_ratio(phone: &Phone, hz: f64) -> f64 {
 
 #[test]
 fn opus_to_opus_is_relayed_unchanged() {
-    // Encoding first leaves no pause in which the engine would send keep-alives.
-    let packets = packets(700.0);
+    // Encode before starting the engine, which would otherwise send keepalives during the delay.
+    let packets = opus_packets(700.0);
     let (engine, _events) = engine(30_550..=30_555, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Opus);
-    let b = Phone::join(&engine, 2, local(2), Codec::Opus);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Opus);
+    let b = Phone::join(&engine, 2, loopback(2), Codec::Opus);
     engine.bridge(a.leg, b.leg).expect("bridges");
     let mut last = None;
     for packet in &packets[..10] {
@@ -102,7 +102,7 @@ fn opus_to_opus_is_relayed_unchanged() {
             assert_eq!(received.timestamp.wrapping_sub(last), TICKS);
         }
     }
-    // A packet cannot last 180 ms.
+    // This packet claims to last 180 ms, which Opus does not allow.
     a.send_rtp(OPUS, &[0x1b, 3, 0, 0, 0]);
     send_opus(&mut a, &[0x18, 1]);
     assert_eq!(b.recv().payload, [0x18, 1]);
@@ -114,15 +114,15 @@ fn opus_to_opus_is_relayed_unchanged() {
 
 #[test]
 fn opus_and_g711_are_transcoded_across_a_loss() {
-    let packets = packets(700.0);
+    let packets = opus_packets(700.0);
     let (engine, _events) = engine(30_556..=30_561, 1);
-    let mut opus_phone = Phone::join(&engine, 1, local(2), Codec::Opus);
-    let mut g711_phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut opus_phone = Phone::join(&engine, 1, loopback(2), Codec::Opus);
+    let mut g711_phone = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(opus_phone.leg, g711_phone.leg).expect("bridges");
     let mut received = Vec::new();
     for (n, packet) in packets.iter().enumerate() {
         if n == 20 {
-            skip(&mut opus_phone);
+            skip_packet(&mut opus_phone);
             continue;
         }
         send_opus(&mut opus_phone, packet);
@@ -153,10 +153,10 @@ fn opus_and_g711_are_transcoded_across_a_loss() {
 
 #[test]
 fn music_and_mixes_work_with_opus() {
-    let packets = packets(700.0);
+    let packets = opus_packets(700.0);
     let (engine, _events) = engine(30_562..=30_567, 1);
-    let mut opus_phone = Phone::join(&engine, 1, local(2), Codec::Opus);
-    let g711_phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut opus_phone = Phone::join(&engine, 1, loopback(2), Codec::Opus);
+    let g711_phone = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     let music = Tone::Sine(900).clip();
     engine.hold_music(opus_phone.leg, music).expect("plays");
     let music_ratio = received_power_ratio(&opus_phone, 900.0);
@@ -180,11 +180,11 @@ fn music_and_mixes_work_with_opus() {
 #[test]
 fn dtmf_duration_is_converted_between_clock_rates() {
     let (engine, events) = engine(30_568..=30_573, 1);
-    let mut opus_phone = Phone::join(&engine, 1, local(2), Codec::Opus);
-    let g711_phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut opus_phone = Phone::join(&engine, 1, loopback(2), Codec::Opus);
+    let g711_phone = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(opus_phone.leg, g711_phone.leg).expect("bridges");
     // Digit 5 for 160 ms: 7,680 ticks at 48 kHz, 1,280 at 8 kHz.
-    skip(&mut opus_phone);
+    skip_packet(&mut opus_phone);
     opus_phone.send_rtp(101, &[5, 0x8a, 30, 0]);
     let pressed = wait_for_event(&events, |event| match event {
         Event::Digit { digit, duration_ms, .. } => Some((digit.as_char(), *duration_ms)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, engine, local, wait_for_event};
+use crate::common::{Phone, engine, loopback, wait_for_event};
 use strowger_media::{Clip, Codec, EngineConfig, Event, Law, LegMedia, PlayToken, Repeat, SimulatedEngine, Tone};
 
 /// A clip whose samples are a ramp, so that each position in it can be recognised.
@@ -21,7 +21,7 @@ fn play_ended(event: &Event) -> Option<(PlayToken, bool)> {
 #[test]
 fn clip_is_played_once_and_its_end_is_reported() {
     let (engine, events) = engine(30_200..=30_209, 1);
-    let a = Phone::join(&engine, 1, local(2), Codec::Pcma);
+    let a = Phone::join(&engine, 1, loopback(2), Codec::Pcma);
     let clip = ramp(700);
     let start = Instant::now();
     engine.play(a.leg, Arc::clone(&clip), Repeat::Once, PlayToken(7)).expect("plays");
@@ -39,7 +39,7 @@ fn clip_is_played_once_and_its_end_is_reported() {
 #[test]
 fn timestamps_advance_between_playbacks() {
     let (engine, events) = engine(30_290..=30_299, 1);
-    let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let play = |token| engine.play(a.leg, ramp(160), Repeat::Once, PlayToken(token));
     play(1).expect("plays");
     let first = a.recv();
@@ -58,7 +58,7 @@ fn timestamps_advance_between_playbacks() {
 #[test]
 fn clip_ends_on_time_without_a_remote_address() {
     let (engine, events) = engine(30_270..=30_279, 1);
-    let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let no_remote = LegMedia { remote: None, ..a.media(Codec::Pcmu) };
     engine.configure(a.leg, no_remote).expect("configures");
     let play = |token| engine.play(a.leg, ramp(700), Repeat::Once, PlayToken(token));
@@ -73,7 +73,7 @@ fn clip_ends_on_time_without_a_remote_address() {
 #[test]
 fn music_loops_without_a_gap_and_keeps_time() {
     let (engine, events) = engine(30_210..=30_219, 1);
-    let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let clip = ramp(1_000);
     engine.play(a.leg, Arc::clone(&clip), Repeat::Loop, PlayToken(1)).expect("plays");
     let packets: Vec<_> = (0..50).map(|_| a.recv()).collect();
@@ -85,8 +85,8 @@ fn music_loops_without_a_gap_and_keeps_time() {
         assert_eq!(packet.sequence, packets[0].sequence.wrapping_add(n));
         assert_eq!(packet.timestamp, packets[0].timestamp.wrapping_add(160 * u32::from(n)));
     }
-    // The schedule is absolute: a late packet does not delay the next ones. The limit is wide for
-    // busy machines; a schedule that adds up delays of 1 ms per packet would be 49 ms off.
+    // The schedule is absolute: a late packet does not delay the next ones. The tolerance is wide to allow for busy
+    // machines; a schedule that accumulated 1 ms per packet would be 49 ms off.
     let span = packets[49].at - packets[0].at;
     assert!(span > Duration::from_millis(900), "{span:?}");
     engine.stop_playing(a.leg).expect("stops");
@@ -96,7 +96,7 @@ fn music_loops_without_a_gap_and_keeps_time() {
 #[test]
 fn music_resumes_after_hold_with_new_codec_and_port() {
     let (engine, _events) = engine(30_280..=30_289, 1);
-    let a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     engine.hold_music(a.leg, Tone::Dial.clip()).expect("plays");
     a.recv();
     let held = LegMedia { send: false, ..a.media(Codec::Pcmu) };
@@ -115,8 +115,8 @@ fn music_resumes_after_hold_with_new_codec_and_port() {
 #[test]
 fn playback_pre_empts_the_relay_which_then_resumes() {
     let (engine, events) = engine(30_220..=30_229, 2);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.send_frame(Codec::Pcmu, 1);
     let before = b.recv();
@@ -152,7 +152,7 @@ fn late_frames_keep_their_scheduled_timestamps() {
     let config = EngineConfig { ports: 30_260..=30_269, ..EngineConfig::default() };
     let start = Instant::now();
     let mut simulated = SimulatedEngine::new(config, start).expect("starts");
-    let a = Phone::join(&simulated.engine, 1, local(2), Codec::Pcma);
+    let a = Phone::join(&simulated.engine, 1, loopback(2), Codec::Pcma);
     // A two-frame clip starts every second. The worker runs `late_ms` after the command.
     let mut first = None;
     for (second, late_ms) in (0_u32..).zip([25, 90, 25, 70, 25]) {
@@ -172,7 +172,7 @@ fn late_frames_keep_their_scheduled_timestamps() {
 #[test]
 fn negotiated_ptime_is_used() {
     let (engine, _events) = engine(30_230..=30_239, 1);
-    let a = Phone::open(&engine, 1, local(2));
+    let a = Phone::open(&engine, 1, loopback(2));
     let media = LegMedia { ptime_ms: 33, ..a.media(Codec::Pcmu) };
     engine.configure(a.leg, media).expect("configures");
     engine.play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1)).expect("plays");
@@ -184,7 +184,7 @@ fn negotiated_ptime_is_used() {
 #[test]
 fn playback_waits_until_the_leg_is_configured() {
     let (engine, events) = engine(30_240..=30_249, 1);
-    let a = Phone::open(&engine, 1, local(2));
+    let a = Phone::open(&engine, 1, loopback(2));
     engine.play(a.leg, ramp(160), Repeat::Once, PlayToken(3)).expect("plays");
     engine.stats(a.leg).expect("applied");
     engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
@@ -202,11 +202,11 @@ fn sender_report_goes_to_the_rtcp_port_with_our_ssrc() {
     let (rtp, rtcp) = (0..800)
         .find_map(|n| {
             let port = 31_000 + 2 * n;
-            let rtp = std::net::UdpSocket::bind((local(1), port)).ok()?;
-            Some((rtp, std::net::UdpSocket::bind((local(1), port + 1)).ok()?))
+            let rtp = std::net::UdpSocket::bind((loopback(1), port)).ok()?;
+            Some((rtp, std::net::UdpSocket::bind((loopback(1), port + 1)).ok()?))
         })
         .expect("a free pair");
-    let mut a = Phone::open(&engine, 1, local(2));
+    let mut a = Phone::open(&engine, 1, loopback(2));
     a.socket = rtp;
     rtcp.set_read_timeout(Some(crate::common::TIMEOUT)).expect("sets the read timeout");
     engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
@@ -227,9 +227,9 @@ fn sender_report_goes_to_the_rtcp_port_with_our_ssrc() {
 fn moved_phone_is_sent_nothing_while_ownership_is_uncertain() {
     const QUIET: Duration = Duration::from_millis(500);
     let (engine, _events) = engine(30_180..=30_189, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     // A phone that never sent audio cannot have moved.
-    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     for phone in [&a, &b] {
         engine.hold_music(phone.leg, Tone::Dial.clip()).expect("plays");
     }
@@ -249,7 +249,7 @@ fn moved_phone_is_sent_nothing_while_ownership_is_uncertain() {
     wait_for_silence(&a);
     while b.recv_timeout(Duration::from_millis(1)).is_some() {}
     b.recv();
-    // The phone's next packet restores sending. After sending steadily, it moves away again.
+    // Sending resumes with the phone's next packet, and stops again when the phone goes silent after sending steadily.
     for _ in 0..60 {
         a.send_frame(Codec::Pcmu, 2);
     }

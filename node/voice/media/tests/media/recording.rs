@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Phone, TIMEOUT, TONES, engine, local, power_ratio, send_tones};
+use crate::common::{Phone, TIMEOUT, TONES, engine, loopback, power_ratio, send_tones};
 use strowger_media::{CHUNK_BYTES, Codec, Recorder, RecordingChunk, RecordingKey};
 
 const KEY: RecordingKey = RecordingKey(77);
@@ -28,7 +28,7 @@ fn assert_tones(chunk: &RecordingChunk, index: usize, expected: &[u16]) {
 #[test]
 fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     let (engine, _events) = engine(30_460..=30_469, 2);
-    let join = |key| Phone::join(&engine, key, local(2), Codec::Pcmu);
+    let join = |key| Phone::join(&engine, key, loopback(2), Codec::Pcmu);
     let mut phones: Vec<Phone> = (1..=3).map(join).collect();
     let [caller, agent, third] = [0, 1, 2].map(|n| phones[n].leg);
     engine.bridge(caller, agent).expect("bridges");

@@ -3,15 +3,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, TIMEOUT, engine, local, wait_for_event};
+use crate::common::{Phone, TIMEOUT, engine, loopback, wait_for_event};
 use strowger_media::{AllowedHosts, Codec, Digit, Event, Law, LegMedia, MediaError, PlayToken, Repeat, Tone};
 
 #[test]
 fn audio_is_relayed_both_ways_with_our_address_and_ssrc() {
     for (workers, ports) in [(1, 30_000..=30_019), (2, 30_020..=30_039)] {
         let (engine, events) = engine(ports, workers);
-        let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-        let mut b = Phone::join(&engine, 2, local(3), Codec::Pcmu);
+        let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+        let mut b = Phone::join(&engine, 2, loopback(3), Codec::Pcmu);
         engine.bridge(a.leg, b.leg).expect("bridges");
         a.send_frame(Codec::Pcmu, 0x11);
         let first = b.recv();
@@ -43,8 +43,8 @@ fn audio_is_relayed_both_ways_with_our_address_and_ssrc() {
 #[test]
 fn different_codecs_are_transcoded() {
     let (engine, _events) = engine(30_040..=30_049, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcma);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, loopback(2), Codec::Pcma);
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.send_frame(Codec::Pcmu, 0xff);
     let received = b.recv();
@@ -60,8 +60,8 @@ fn different_codecs_are_transcoded() {
 #[test]
 fn hold_stops_audio_in_each_direction() {
     let (engine, _events) = engine(30_050..=30_059, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.send_frame(Codec::Pcmu, 1);
     let before = b.recv();
@@ -88,8 +88,8 @@ fn hold_stops_audio_in_each_direction() {
 #[test]
 fn withheld_packets_leave_no_sequence_gap() {
     let (engine, _events) = engine(30_170..=30_179, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     let (media_a, media_b) = (a.media(Codec::Pcmu), b.media(Codec::Pcmu));
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.send_frame(Codec::Pcmu, 1);
@@ -125,8 +125,8 @@ fn withheld_packets_leave_no_sequence_gap() {
 #[test]
 fn digits_are_relayed_with_the_peer_payload_type_and_reported_once() {
     let (engine, events) = engine(30_060..=30_069, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let b = Phone::open(&engine, 2, local(2));
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let b = Phone::open(&engine, 2, loopback(2));
     let media = LegMedia { dtmf_payload_type: Some(96), ..b.media(Codec::Pcma) };
     engine.configure(b.leg, media).expect("configures");
     engine.bridge(a.leg, b.leg).expect("bridges");
@@ -152,7 +152,7 @@ fn digits_are_relayed_with_the_peer_payload_type_and_reported_once() {
         _ => None,
     });
     // Another phone sends two digits, and all end packets of the first are lost.
-    let mut c = Phone::join(&engine, 3, local(2), Codec::Pcmu);
+    let mut c = Phone::join(&engine, 3, loopback(2), Codec::Pcmu);
     c.send_rtp(101, &[5, 0x0a, 0, 160]);
     c.sequence = c.sequence.wrapping_add(2);
     c.timestamp += 4_000;
@@ -175,7 +175,7 @@ fn digits_are_relayed_with_the_peer_payload_type_and_reported_once() {
 #[test]
 fn each_digit_emits_one_event() {
     let (engine, events) = engine(30_070..=30_079, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     for event_code in 0..16 {
         a.timestamp += 2_000;
         for flags in [0x0a, 0x0a, 0x8a, 0x8a, 0x8a] {
@@ -201,8 +201,8 @@ fn each_digit_emits_one_event() {
 #[test]
 fn audio_resumes_after_outbound_digits() {
     let (engine, _events) = engine(30_080..=30_089, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.send_frame(Codec::Pcmu, 9);
     let audio = b.recv();
@@ -238,9 +238,9 @@ fn audio_resumes_after_outbound_digits() {
 #[test]
 fn source_latches_after_five_packets_and_others_are_dropped() {
     let (engine, events) = engine(30_090..=30_099, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let signalled = Phone::for_leg(a.leg, a.to);
-    let mut b = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let mut b = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(a.leg, b.leg).expect("bridges");
     // The phone's SDP names one address but it sends from another, as behind a NAT.
     engine.configure(a.leg, signalled.media(Codec::Pcmu)).expect("configures");
@@ -278,7 +278,7 @@ fn source_latches_after_five_packets_and_others_are_dropped() {
 #[test]
 fn malformed_packets_are_counted_and_dropped() {
     let (engine, _events) = engine(30_100..=30_109, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let bad: [&[u8]; 6] = [
         &[],
         &[0x80; 11],
@@ -308,7 +308,7 @@ fn rtp_timeout_and_recovery_are_reported() {
         ..Default::default()
     };
     let (engine, events) = strowger_media::Engine::start(config).expect("starts");
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     let start = Instant::now();
     let for_ms = wait_for_event(&events, |event| match event {
         Event::NoAudio { for_ms, .. } => Some(*for_ms),
@@ -334,8 +334,8 @@ fn rtp_timeout_and_recovery_are_reported() {
 #[test]
 fn dtmf_uses_the_payload_type_of_each_side() {
     let (engine, _events) = engine(30_120..=30_129, 1);
-    let caller = Phone::open(&engine, 1, local(2));
-    let callee = Phone::open(&engine, 2, local(2));
+    let caller = Phone::open(&engine, 1, loopback(2));
+    let callee = Phone::open(&engine, 2, loopback(2));
     for (phone, remote_type, local_type) in [(&caller, 96, 96), (&callee, 97, 101)] {
         let media = LegMedia {
             dtmf_payload_type: Some(remote_type),
@@ -358,7 +358,7 @@ fn dtmf_uses_the_payload_type_of_each_side() {
 #[test]
 fn guest_playback_waits_for_the_ack() {
     let (engine, _events) = engine(30_130..=30_139, 1);
-    let phone = Phone::open(&engine, 1, local(2));
+    let phone = Phone::open(&engine, 1, loopback(2));
     let unconfirmed = LegMedia { allowed_hosts: AllowedHosts::Unconfirmed, ..phone.media(Codec::Pcmu) };
     engine.configure(phone.leg, unconfirmed).expect("configures");
     let clip = std::sync::Arc::new(strowger_media::Clip::from_pcm((0..320).collect()));
@@ -373,14 +373,17 @@ fn guest_playback_waits_for_the_ack() {
 #[test]
 fn third_party_host_can_neither_send_nor_receive() {
     let (engine, _events) = engine(30_140..=30_149, 1);
-    let victim = Phone::open(&engine, 1, local(2));
-    let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let victim = Phone::open(&engine, 1, loopback(2));
+    let mut other = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
     // The phone signals from a different host than its SDP advertises.
-    let media =
-        LegMedia { signalling: Some(local(77)), allowed_hosts: AllowedHosts::Signalling, ..victim.media(Codec::Pcmu) };
+    let media = LegMedia {
+        signalling: Some(loopback(77)),
+        allowed_hosts: AllowedHosts::Signalling,
+        ..victim.media(Codec::Pcmu)
+    };
     engine.configure(victim.leg, media).expect("configures");
-    let mut third_party = Phone::from_host(local(66), victim.leg, victim.to);
+    let mut third_party = Phone::from_host(loopback(66), victim.leg, victim.to);
     for _ in 0..100 {
         third_party.send_frame(Codec::Pcmu, 66);
         other.send_frame(Codec::Pcmu, 7);
@@ -397,17 +400,17 @@ fn third_party_host_can_neither_send_nor_receive() {
 }
 
 #[test]
-fn unverified_host_budget_survives_renegotiation() {
+fn renegotiation_does_not_renew_unverified_host_packet_budget() {
     let (engine, _events) = engine(30_160..=30_169, 1);
-    let victim = Phone::open(&engine, 1, local(2));
-    let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+    let victim = Phone::open(&engine, 1, loopback(2));
+    let mut other = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
     let unverified = LegMedia {
-        signalling: Some(local(77)),
+        signalling: Some(loopback(77)),
         allowed_hosts: AllowedHosts::UnverifiedSdp,
         ..victim.media(Codec::Pcmu)
     };
-    let signalling_host = LegMedia { remote: Some((local(77), 4_000).into()), ..unverified };
+    let signalling_host = LegMedia { remote: Some((loopback(77), 4_000).into()), ..unverified };
     for round in 1..=5 {
         // The SDP alternates between the signalling host and the victim.
         for media in [signalling_host, unverified] {
@@ -425,7 +428,7 @@ fn unverified_host_budget_survives_renegotiation() {
 #[test]
 fn audio_missing_and_stats_events_are_emitted() {
     let (engine, events) = engine(30_150..=30_159, 1);
-    let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
+    let mut a = Phone::join(&engine, 1, loopback(2), Codec::Pcmu);
     engine.hold_music(a.leg, Tone::Dial.clip()).expect("plays");
     let local_ssrc = a.recv().ssrc;
     a.send_frame(Codec::Pcmu, 1);

@@ -1,11 +1,11 @@
-//! Senders that restart their stream or send sloppy DTMF, on simulated time.
+//! Tests with senders that restart their RTP stream or send non-conforming DTMF, on virtual time.
 
 use std::time::{Duration, Instant};
 
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{Codec, EngineConfig, Event, MasterKey, SimulatedEngine, Suite};
 
-use crate::common::{Phone, RtpPacket, TIMEOUT, local};
+use crate::common::{Phone, RtpPacket, TIMEOUT, loopback};
 
 const EVENT: u8 = 101;
 const SILENCE: u8 = 0xff;
@@ -23,7 +23,7 @@ impl Bridge {
         let config = EngineConfig { ports: 32_400..=32_439, ..EngineConfig::default() };
         let now = Instant::now();
         let simulated = SimulatedEngine::new(config, now).expect("starts");
-        let [sender, listener] = [1, 2].map(|key| Phone::join(&simulated.engine, key, local(1), Codec::Pcmu));
+        let [sender, listener] = [1, 2].map(|key| Phone::join(&simulated.engine, key, loopback(1), Codec::Pcmu));
         simulated.engine.bridge(sender.leg, listener.leg).expect("bridges");
         Self { simulated, now, sender, listener }
     }
@@ -87,7 +87,8 @@ fn audio_resumes_after_any_restart() {
     }
 }
 
-/// Runs before each of a digit's six packets, whose number it gets. False drops the packet.
+/// A sender's misbehaviour. It is called before each of a digit's six packets with the packet's index, and returns
+/// false to drop the packet.
 type Quirk = fn(&mut Bridge, u16) -> bool;
 
 fn jump_if(bridge: &mut Bridge, is_due: bool, packets: i16, samples: i32) -> bool {
@@ -149,7 +150,7 @@ fn each_digit_is_reported_and_relayed_once() {
     }
 }
 
-/// 200 SRTP packets of a sender that starts at these numbers.
+/// 200 SRTP packets, starting at this sequence number and timestamp.
 fn srtp_stream(key: &MasterKey, sequence: u16, timestamp: u32) -> Vec<Vec<u8>> {
     let mut outbound = SrtpSender::new(key);
     let packets = (0..200_u16).map(|n| {
@@ -165,7 +166,7 @@ fn srtp_stream(key: &MasterKey, sequence: u16, timestamp: u32) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn srtp_follows_a_restart_but_not_a_replay() {
+fn srtp_accepts_sender_restart_but_rejects_replay() {
     for suite in Suite::ALL {
         let key = MasterKey::new(suite, &vec![1; suite.key_bytes()]).expect("a key");
         for (first, second, timestamp) in

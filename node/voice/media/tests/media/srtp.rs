@@ -1,9 +1,9 @@
-//! SRTP phones, which otherwise behave like any other.
+//! Tests with SRTP phones: bridging, mixing, recording, replay protection and failover.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use crate::common::{Phone, TIMEOUT, TONES, engine, local, power_ratio, wait_for_event};
+use crate::common::{Phone, TIMEOUT, TONES, engine, loopback, power_ratio, wait_for_event};
 use audio_codec::{Decoder, pcmu::PcmuDecoder};
 use strowger_media::srtp::{SrtpReceiver, SrtpSender};
 use strowger_media::{
@@ -28,7 +28,7 @@ struct SrtpPhone {
 
 impl SrtpPhone {
     fn join(engine: &Engine, number: u8, suite: Suite) -> Self {
-        let phone = Phone::open(engine, u128::from(number), local(2));
+        let phone = Phone::open(engine, u128::from(number), loopback(2));
         let (media, keys) = (phone.media(Codec::Pcmu), keys(suite, number));
         engine.configure_with_srtp(phone.leg, media, Some(keys)).expect("configures");
         Self { phone, outbound: SrtpSender::new(&keys.theirs), inbound: SrtpReceiver::new(&keys.ours, 0) }
@@ -99,7 +99,7 @@ fn srtp_and_rtp_phones_are_bridged() {
     let (engine, _events) = engine(30_600..=30_619, 1);
     for (number, suite) in (1..).step_by(2).zip(Suite::ALL) {
         let mut secure = SrtpPhone::join(&engine, number, suite);
-        let mut plain = Phone::join(&engine, u128::from(number) + 1, local(2), Codec::Pcmu);
+        let mut plain = Phone::join(&engine, u128::from(number) + 1, loopback(2), Codec::Pcmu);
         let leg = secure.phone.leg;
         engine.bridge(leg, plain.leg).expect("bridges");
         // The sequence number wraps after the fifth packet.
@@ -176,7 +176,7 @@ fn no_keystream_is_used_twice() {
     for ports in [30_630..=30_635, 30_636..=30_641, 30_642..=30_647] {
         let (engine, _events) = engine(ports, 1);
         let mut secure = SrtpPhone::join(&engine, 1, Suite::AesCm80);
-        let mut plain = Phone::join(&engine, 2, local(2), Codec::Pcmu);
+        let mut plain = Phone::join(&engine, 2, loopback(2), Codec::Pcmu);
         let leg = secure.phone.leg;
         engine.bridge(leg, plain.leg).expect("bridges");
         let media = secure.phone.media(Codec::Pcmu);
@@ -199,7 +199,7 @@ fn no_keystream_is_used_twice() {
                 continue;
             }
             if std::mem::replace(&mut is_same_stream, true) {
-                // The last index before the change must stay used.
+                // Resend the last sequence number from before the change, whose index must not be reused.
                 plain.send_rtp(0, &[99; 160]);
                 sent += 1;
             }
@@ -259,7 +259,7 @@ fn another_node_decrypts_a_long_call_with_restored_rollovers() {
         [(30_666..=30_671, Vec::new(), false), (30_672..=30_677, vec![rollover], true)]
     {
         let (next, _events) = engine(ports, 1);
-        let resumed = Phone::open(&next, 1, local(2));
+        let resumed = Phone::open(&next, 1, loopback(2));
         let media = secure.phone.media(Codec::Pcmu);
         let keys = Some(keys(Suite::AesCm80, 1));
         next.configure_with_srtp(resumed.leg, media, keys).expect("configures");

@@ -31,7 +31,7 @@ impl NameAddr {
     /// Parses one address leniently; `None` if it cannot be repaired. A long display name is truncated.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        Self::parse_strict(text).or_else(|| Self::parse_strict(&super::repair::address(text)?))
+        Self::parse_strict(text).or_else(|| Self::parse_strict(&super::repair::repair_address(text)?))
     }
 
     pub(super) fn parse_strict(text: &str) -> Option<Self> {

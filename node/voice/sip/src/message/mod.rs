@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     /// Parses a minimal request with these header lines.
-    fn request(lines: &str) -> Result<Message, RejectedMessage> {
+    fn parse_options_request(lines: &str) -> Result<Message, RejectedMessage> {
         let text = format!(
             "OPTIONS sip:a@b SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\
              CSeq: 1 OPTIONS\r\n{lines}\r\n\r\n"
@@ -250,7 +250,8 @@ mod tests {
 
     #[test]
     fn line_break_in_value_cannot_inject_a_header() {
-        let message = request("From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nSubject: x\nEvil: y").expect("valid");
+        let message =
+            parse_options_request("From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nSubject: x\nEvil: y").expect("valid");
         assert_eq!(message.headers().get(&HeaderName::Subject), Some("x Evil: y"));
         let mut headers = Headers::new();
         headers.push(HeaderName::Subject, "a\r\nEvil: b");
@@ -259,7 +260,7 @@ mod tests {
 
     #[test]
     fn folded_lines_are_joined() {
-        let message = request("From: <sip:a@b>\r\n ;tag=1\r\nTo:\r\n\t<sip:a@b>").expect("valid");
+        let message = parse_options_request("From: <sip:a@b>\r\n ;tag=1\r\nTo:\r\n\t<sip:a@b>").expect("valid");
         assert_eq!(message.headers().from_tag(), Some("1"));
         assert!(message.headers().to().is_some());
     }
@@ -297,7 +298,7 @@ mod tests {
         let lines = "From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\n\
             Session-Expires: 90;refresher=uas\r\nRetry-After: 18 (soon);duration=2\r\n\
             Reason: SIP;cause=200;text=\"a, b\", Q.850;cause=16";
-        let message = request(lines).expect("valid");
+        let message = parse_options_request(lines).expect("valid");
         let headers = message.headers();
         assert_eq!(headers.q850(), Some(16));
         assert_eq!(headers.retry_after(), Some(18));

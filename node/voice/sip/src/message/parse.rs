@@ -168,7 +168,8 @@ fn unfold(text: &str) -> String {
 /// Parses header lines, skipping those without a valid name. Continues after an error and returns the first, so that a
 /// request can still be answered.
 fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
-    // Header names are not stored here, which leaves spare capacity for the source address added to Via.
+    // Only values are stored in this buffer, so sizing it for the whole text leaves room for the source address that is
+    // later added to Via.
     let mut headers = Headers::with_capacity(text.len());
     let mut first_error = None;
     for line in lines(text) {
@@ -206,7 +207,7 @@ fn parse_response(line: &str, mut headers: Headers, body: &[u8]) -> Result<Respo
     };
     let check = |headers: &Headers| check_common(headers).and_then(|()| body_of(headers, body));
     let body = check(&headers).or_else(|_| {
-        headers = repair::headers(&headers);
+        headers = repair::repair_headers(&headers);
         check(&headers)
     })?;
     Ok(Response { status, reason: reason.to_owned(), headers, body })
@@ -237,7 +238,7 @@ fn parse_request(
     }
     match first_error.map_or(Ok(()), Err).and_then(|()| request_uri(start)).and_then(|uri| {
         request.uri = uri;
-        checked_body(&mut request, body)
+        validate_and_extract_body(&mut request, body)
     }) {
         Ok(body) => {
             request.body = body;
@@ -247,14 +248,14 @@ fn parse_request(
     }
 }
 
-fn checked_body(request: &mut Request, body: &[u8]) -> Result<Bytes, ParseError> {
+fn validate_and_extract_body(request: &mut Request, body: &[u8]) -> Result<Bytes, ParseError> {
     let check = |request: &Request| check_request(request).and_then(|()| body_of(&request.headers, body));
     check(request).or_else(|error| {
-        // No call depends on an out-of-dialog OPTIONS, so report the error instead of repairing it.
+        // An out-of-dialog OPTIONS cannot fail a call, so report its error instead of repairing it.
         if request.method == Method::Options && request.headers.to_tag().is_none() {
             return Err(error);
         }
-        request.headers = repair::headers(&request.headers);
+        request.headers = repair::repair_headers(&request.headers);
         check(request)
     })
 }
@@ -264,7 +265,7 @@ fn request_uri(start: &str) -> Result<Uri, ParseError> {
     let Some((uri, "SIP/2.0")) = after_method.and_then(|rest| split_once(rest, b' ')) else {
         return Err(ParseError::new("malformed request line", None));
     };
-    let uri = repair::uri(uri).ok_or(ParseError::new("malformed Request-URI", None))?;
+    let uri = repair::repair_uri(uri).ok_or(ParseError::new("malformed Request-URI", None))?;
     if uri.headers.is_empty() { Ok(uri) } else { Err(ParseError::new("Request-URI with headers", None)) }
 }
 

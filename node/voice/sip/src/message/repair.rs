@@ -7,8 +7,8 @@ use super::address::{NameAddr, Via, params_iter, split_list, valid_params};
 use super::text::split_before;
 use super::{HeaderName, Headers, Method, Uri};
 
-/// The headers with repairable values rewritten, and unusable optional ones removed.
-pub(super) fn headers(headers: &Headers) -> Headers {
+/// Returns the headers with repairable values rewritten, and unusable optional ones removed.
+pub(super) fn repair_headers(headers: &Headers) -> Headers {
     let is_register = headers.cseq().is_some_and(|cseq| cseq.method == Method::Register);
     let mut out = Headers::new();
     for (name, value) in headers.iter() {
@@ -17,16 +17,16 @@ pub(super) fn headers(headers: &Headers) -> Headers {
             HeaderName::MaxForwards | HeaderName::Expires | HeaderName::ContentType if earlier.is_some() => None,
             HeaderName::MaxForwards => Some(value.parse::<u8>().unwrap_or(70).to_string()),
             HeaderName::Expires => value.parse::<u32>().ok().map(|seconds| seconds.to_string()),
-            // RFC 4475 §3.1.2.6 expects 400 for this one.
+            // Leave an unterminated quote in To unrepaired, because RFC 4475 §3.1.2.6 expects a 400.
             HeaderName::To if value.starts_with('"') && value.matches('"').count() == 1 => Some(value.to_owned()),
-            HeaderName::From | HeaderName::To => {
-                Some(address(value).unwrap_or_else(|| value.to_owned())).filter(|value| earlier != Some(value.as_str()))
-            }
+            HeaderName::From | HeaderName::To => Some(repair_address(value).unwrap_or_else(|| value.to_owned()))
+                .filter(|value| earlier != Some(value.as_str())),
             HeaderName::CallId | HeaderName::CSeq | HeaderName::ContentLength if earlier == Some(value) => None,
-            // Without its Contact, a REGISTER would succeed as a query.
-            HeaderName::Contact if is_register => addresses(value).or_else(|| Some(value.to_owned())),
-            HeaderName::Contact | HeaderName::Route | HeaderName::RecordRoute => addresses(value),
-            HeaderName::Via if earlier.is_none() => top_via(value).or_else(|| Some(value.to_owned())),
+            // Keep an unusable Contact so that validation fails. Without it, the REGISTER would succeed as a mere
+            // query.
+            HeaderName::Contact if is_register => repair_addresses(value).or_else(|| Some(value.to_owned())),
+            HeaderName::Contact | HeaderName::Route | HeaderName::RecordRoute => repair_addresses(value),
+            HeaderName::Via if earlier.is_none() => repair_top_via(value).or_else(|| Some(value.to_owned())),
             _ => Some(value.to_owned()),
         };
         if let Some(value) = repaired {
@@ -36,31 +36,31 @@ pub(super) fn headers(headers: &Headers) -> Headers {
     out
 }
 
-fn addresses(list: &str) -> Option<String> {
-    let usable: Vec<String> = split_list(list).filter_map(address).collect();
+fn repair_addresses(list: &str) -> Option<String> {
+    let usable: Vec<String> = split_list(list).filter_map(repair_address).collect();
     (!usable.is_empty()).then(|| usable.join(", "))
 }
 
-/// An address with its display name quoted, and without malformed parameters.
-pub(super) fn address(text: &str) -> Option<String> {
+/// Repairs an address by quoting its display name and dropping malformed parameters.
+pub(super) fn repair_address(text: &str) -> Option<String> {
     let (display, target, params) = match NameAddr::parse_strict(text) {
-        Some(parsed) => (parsed.display, parsed.uri, parameters(&parsed.params)),
+        Some(parsed) => (parsed.display, parsed.uri, repair_params(&parsed.params)),
         None if text.contains('<') => text.match_indices('<').take(4).find_map(|(at, _)| {
             let (display, rest) = text.split_at_checked(at)?;
             let (target, params) = rest.get(1..)?.split_once('>')?;
             let display = Some(display.replace('"', "").trim().to_owned()).filter(|name| !name.is_empty());
-            Some((display, uri(target)?, parameters(split_before(params, b';').1)))
+            Some((display, repair_uri(target)?, repair_params(split_before(params, b';').1)))
         })?,
         None => {
             let (target, params) = split_before(text, b';');
-            (None, uri(target).filter(|uri| uri.headers.is_empty())?, parameters(params))
+            (None, repair_uri(target).filter(|uri| uri.headers.is_empty())?, repair_params(params))
         }
     };
     Some(NameAddr { display, uri: target, params }.to_string())
 }
 
 /// Parses a URI leniently: trims whitespace, drops an empty user and malformed parameters, and escapes the user.
-pub(super) fn uri(text: &str) -> Option<Uri> {
+pub(super) fn repair_uri(text: &str) -> Option<Uri> {
     let text = text.trim();
     Uri::parse(text).or_else(|| {
         let (scheme, rest) = text.split_once(':')?;
@@ -79,7 +79,7 @@ pub(super) fn uri(text: &str) -> Option<Uri> {
     })
 }
 
-fn parameters(text: &str) -> String {
+fn repair_params(text: &str) -> String {
     let usable = params_iter(text).filter_map(|(name, value)| match value {
         Some(value) if name.eq_ignore_ascii_case("expires") => {
             Some(format!(";{name}={}", value.trim_matches('"').parse::<u32>().ok()?))
@@ -90,11 +90,11 @@ fn parameters(text: &str) -> String {
     usable.filter(|param| valid_params(param)).collect()
 }
 
-/// The first Via field, if its branch survives the repair.
-fn top_via(field: &str) -> Option<String> {
+/// Repairs the first Via field. Returns `None` if the result is invalid or has no branch.
+fn repair_top_via(field: &str) -> Option<String> {
     let mut values = split_list(field);
     let (sent_by, params) = split_before(values.next()?, b';');
-    let mut repaired = format!("{sent_by}{}", parameters(params));
+    let mut repaired = format!("{sent_by}{}", repair_params(params));
     Via::parse(&repaired)?.branch()?;
     for value in values {
         repaired.extend([", ", value]);

@@ -1,12 +1,15 @@
-//! Per-source rate limiting, applied before parsing.
+//! Per-source rate limiting, applied before parsing. Budgets are assigned as follows:
 //!
-//! Trusted networks are exempt. A phone that is registered or in a call (a *known flow*) has its own budget, as does
-//! each of the site's trunks and fixed devices (a *peer*), so other senders at the same address cannot exhaust it.
-//! Known flows at one address share an aggregate cap, so a phone cannot multiply its budget by using many ports. All
-//! other senders at an address share one budget, plus a reserve for low-volume senders. Datagrams that cannot be SIP
-//! have a small separate budget. So do TLS handshakes, which are CPU-intensive.
+//! - Trusted networks are exempt.
+//! - A *known flow* (a phone that is registered or in a call) has its own budget, so other senders at the same address
+//!   cannot exhaust it. Known flows at one address also share an aggregate cap, so a phone cannot multiply its budget
+//!   by using many ports.
+//! - A *peer* (a trunk or fixed device) has its own, larger budget.
+//! - All other senders at an address share one budget, plus a reserve for low-volume senders.
+//! - Non-SIP datagrams and TLS handshakes, which are CPU-intensive, each have a separate budget.
 //!
-//! Throttled sources get only the reserve, and banned sources nothing. Neither affects known flows or peers.
+//! A throttled source gets only the reserve, and a banned source gets nothing. These restrictions do not apply to known
+//! flows or peers.
 //!
 //! Every table is bounded. When the source table is full, idle sources are evicted; if there are none, new sources
 //! share one budget.
@@ -88,10 +91,10 @@ impl Peers {
     }
 }
 
-/// The restriction on a source's senders that are neither known flows nor peers.
+/// A restriction on a source address. It does not apply to known flows or peers at that address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SourceRestriction {
-    /// They get only the small reserve for low-volume senders.
+    /// Only the small reserve for low-volume senders is available.
     Throttled,
     Banned,
 }
@@ -202,7 +205,8 @@ const KNOWN_FACTOR: f64 = 8.0;
 /// noisy neighbour.
 struct Reserve {
     buckets: TokenBuckets,
-    /// Messages in this period, by port hash. Ports may collide, so each period rehashes them.
+    /// Message counts for this period, indexed by a hash of the source port. The hash key changes every period, so that
+    /// collisions do not persist.
     sent: Box<[u8; 256]>,
     since: Instant,
     hasher: RandomState,
@@ -456,7 +460,7 @@ mod tests {
     }
 
     /// How many of a burst of `count` messages are admitted.
-    fn admitted(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
+    fn count_admitted(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
         let message = message(method);
         (0..count).filter(|_| guard.admit(from, at, &message)).count()
     }
@@ -466,20 +470,20 @@ mod tests {
         let guard = guard(&["10.0.0.8/29"]);
         let start = Instant::now();
         // The burst of 20, plus the reserve for senders that have sent little.
-        assert_eq!(admitted(&guard, addr(1, 5060), start, "INVITE", 90), 36);
+        assert_eq!(count_admitted(&guard, addr(1, 5060), start, "INVITE", 90), 36);
         let later = start + Duration::from_secs(1);
-        assert_eq!(admitted(&guard, addr(1, 5060), later, "INVITE", 50), 10);
-        assert_eq!(admitted(&guard, addr(9, 5060), start, "INVITE", 50), 50);
+        assert_eq!(count_admitted(&guard, addr(1, 5060), later, "INVITE", 50), 10);
+        assert_eq!(count_admitted(&guard, addr(9, 5060), start, "INVITE", 50), 50);
     }
 
     #[test]
     fn flooding_source_can_still_end_its_calls() {
         let (guard, now) = (guard(&[]), Instant::now());
-        admitted(&guard, addr(1, 5060), now, "INVITE", 100);
+        count_admitted(&guard, addr(1, 5060), now, "INVITE", 100);
         for method in ["BYE", "ACK", "200"] {
-            assert_eq!(admitted(&guard, addr(1, 5060), now, method, 1), 1, "{method}");
+            assert_eq!(count_admitted(&guard, addr(1, 5060), now, method, 1), 1, "{method}");
         }
-        let flood = admitted(&guard, addr(1, 5060), now, "BYE", 500);
+        let flood = count_admitted(&guard, addr(1, 5060), now, "BYE", 500);
         assert!(flood < 200, "{flood} BYEs admitted, so there is no limit");
     }
 
@@ -487,12 +491,12 @@ mod tests {
     fn noisy_neighbour_cannot_lock_out_other_phones() {
         for noise in ["OPTIONS", "REGISTER", "INVITE"] {
             let (guard, now) = (guard_with_rate(200, &[]), Instant::now());
-            admitted(&guard, addr(1, 4000), now, noise, 4_000);
+            count_admitted(&guard, addr(1, 4000), now, noise, 4_000);
             let phones = (5000..5020).filter(|port| {
                 // The first REGISTER is challenged, the second is answered 200.
-                admitted(&guard, addr(1, *port), now, "REGISTER", 2) == 2
+                count_admitted(&guard, addr(1, *port), now, "REGISTER", 2) == 2
             });
-            // One phone may share its counter with the neighbour, for four seconds.
+            // A phone's port may hash to the same counter as the noisy port, which blocks it for up to four seconds.
             assert!(phones.count() >= 18, "{noise}");
         }
     }
@@ -502,12 +506,12 @@ mod tests {
         let (guard, now) = (guard(&[]), Instant::now());
         guard.mark_known(addr(1, 5000), now, now + Duration::from_secs(60));
         for port in 1_000..2_000 {
-            admitted(&guard, addr(1, port), now, "INVITE", 16);
+            count_admitted(&guard, addr(1, port), now, "INVITE", 16);
         }
-        assert_eq!(admitted(&guard, addr(1, 5001), now, "INVITE", 1), 0);
-        assert_eq!(admitted(&guard, addr(1, 5000), now, "INVITE", 50), 20);
+        assert_eq!(count_admitted(&guard, addr(1, 5001), now, "INVITE", 1), 0);
+        assert_eq!(count_admitted(&guard, addr(1, 5000), now, "INVITE", 50), 20);
         let later = now + Duration::from_secs(61);
-        assert!(admitted(&guard, addr(1, 5000), later, "INVITE", 50) > 20, "no longer known");
+        assert!(count_admitted(&guard, addr(1, 5000), later, "INVITE", 50) > 20, "no longer known");
     }
 
     #[test]
@@ -517,19 +521,20 @@ mod tests {
         let ip = addr(1, 1).ip();
         let source = Network::new(ip, 32);
         guard.set_bans([(source, SourceRestriction::Throttled)]);
-        assert_eq!(admitted(&guard, addr(1, 4000), now, "REGISTER", 50), 16);
-        // One of them may share its counter with the noisy one.
-        let admitted_ports = (5_001..5_005).filter(|port| admitted(&guard, addr(1, *port), now, "REGISTER", 1) == 1);
+        assert_eq!(count_admitted(&guard, addr(1, 4000), now, "REGISTER", 50), 16);
+        // One of these ports may hash to the same counter as the noisy port.
+        let admitted_ports =
+            (5_001..5_005).filter(|port| count_admitted(&guard, addr(1, *port), now, "REGISTER", 1) == 1);
         assert!(admitted_ports.count() >= 3);
         assert!((5_010..5_014).any(|port| guard.admit_handshake(addr(1, port), now)));
         guard.set_bans([(source, SourceRestriction::Banned)]);
         let connects = [5_000, 5_010].map(|port| guard.admit_handshake(addr(1, port), now));
         assert_eq!(connects, [true, false], "over TLS");
-        assert_eq!(admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 0);
-        assert_eq!(admitted(&guard, addr(1, 5000), now, "REGISTER", 50), 20);
-        assert_eq!(admitted(&guard, addr(2, 5002), now, "REGISTER", 2), 2);
+        assert_eq!(count_admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 0);
+        assert_eq!(count_admitted(&guard, addr(1, 5000), now, "REGISTER", 50), 20);
+        assert_eq!(count_admitted(&guard, addr(2, 5002), now, "REGISTER", 2), 2);
         guard.set_peers(Peers::new([ip], []));
-        assert_eq!(admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 2);
+        assert_eq!(count_admitted(&guard, addr(1, 5002), now, "REGISTER", 2), 2);
     }
 
     #[test]
@@ -540,7 +545,7 @@ mod tests {
         guard.set_bans([(network, SourceRestriction::Banned), throttled]);
         guard.mark_known(addr(2, 5000), now, now + Duration::from_secs(60));
         let senders = [(1, 5000), (2, 5000), (3, 5000), (8, 5000)];
-        let counts = senders.map(|(last, port)| admitted(&guard, addr(last, port), now, "REGISTER", 1));
+        let counts = senders.map(|(last, port)| count_admitted(&guard, addr(last, port), now, "REGISTER", 1));
         assert_eq!(counts, [0, 1, 0, 1]);
     }
 
@@ -550,14 +555,14 @@ mod tests {
         for port in 1_000..1_200 {
             guard.mark_known(addr(1, port), now, now + Duration::from_secs(60));
         }
-        let flood = (1_000..1_100).map(|port| admitted(&guard, addr(1, port), now, "REGISTER", 50));
+        let flood = (1_000..1_100).map(|port| count_admitted(&guard, addr(1, port), now, "REGISTER", 50));
         // Eight bursts of 20, and the reserve of 20.
         assert_eq!(flood.sum::<usize>(), 180);
         let other_source = addr(2, 1_000);
         guard.mark_known(other_source, now, now + Duration::from_secs(60));
-        assert_eq!(admitted(&guard, other_source, now, "REGISTER", 50), 20);
+        assert_eq!(count_admitted(&guard, other_source, now, "REGISTER", 50), 20);
         guard.set_peers(Peers::new([addr(1, 1).ip()], []));
-        assert_eq!(admitted(&guard, addr(1, 1_199), now, "REGISTER", 50), 20);
+        assert_eq!(count_admitted(&guard, addr(1, 1_199), now, "REGISTER", 50), 20);
     }
 
     #[test]
@@ -570,8 +575,8 @@ mod tests {
             let accepted = (0..5_000).filter(|_| guard.admit(addr(1, 5060), now, junk));
             assert!(accepted.count() < 50);
         }
-        assert_eq!(admitted(&guard, addr(1, 5060), now, "INVITE", 80), 80);
-        assert_eq!(admitted(&guard, addr(1, 5060), now, "200", 80), 80);
+        assert_eq!(count_admitted(&guard, addr(1, 5060), now, "INVITE", 80), 80);
+        assert_eq!(count_admitted(&guard, addr(1, 5060), now, "200", 80), 80);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use strowger_sip::transport::Flow;
 const AUTH_HEADER: HeaderName = HeaderName::ProxyAuthorization;
 
 /// Calls the carrier with credentials for the realm `lines`.
-async fn call(ua: &crate::common::TestUa, carrier: &ScriptedPeer) -> (Leg, Events) {
+async fn call_carrier(ua: &crate::common::TestUa, carrier: &ScriptedPeer) -> (Leg, Events) {
     let (sink, leg_events) = events();
     let mut invite = spec(Flow::udp(ua.address, carrier.address()), Some(sdp(1)));
     invite.credentials = Some(account());
@@ -22,8 +22,8 @@ fn challenge(request: &Request, realm: &str) -> Response {
     response.with_header(HeaderName::ProxyAuthenticate, challenge)
 }
 
-/// The next request with this method that carries credentials; others are challenged.
-async fn authenticated(carrier: &ScriptedPeer, method: &str) -> (Request, SocketAddr) {
+/// Returns the next request with this method that carries credentials. Requests without credentials are challenged.
+async fn next_authenticated_request(carrier: &ScriptedPeer, method: &str) -> (Request, SocketAddr) {
     loop {
         let (request, from) = carrier.request(method).await;
         if request.headers.get(&AUTH_HEADER).is_some() {
@@ -49,8 +49,8 @@ async fn accept_as(carrier: &ScriptedPeer, (request, from): &(Request, SocketAdd
 #[tokio::test]
 async fn every_request_in_a_call_is_authenticated() {
     let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
-    let (leg, mut leg_events) = call(&ua, &carrier).await;
-    let invite = authenticated(&carrier, "INVITE").await;
+    let (leg, mut leg_events) = call_carrier(&ua, &carrier).await;
+    let invite = next_authenticated_request(&carrier, "INVITE").await;
     assert_eq!(invite.0.headers.cseq().unwrap().number, 2);
     accept(&carrier, &invite).await;
     assert!(matches!(leg_events.next().await, LegEvent::Answered { .. }));
@@ -65,13 +65,13 @@ async fn every_request_in_a_call_is_authenticated() {
     assert_eq!(ack.headers.get(&AUTH_HEADER), invite.0.headers.get(&AUTH_HEADER));
 
     leg.reinvite(Some(sdp(2))).unwrap();
-    let reinvite = authenticated(&carrier, "INVITE").await;
+    let reinvite = next_authenticated_request(&carrier, "INVITE").await;
     accept(&carrier, &reinvite).await;
     let event = leg_events.next().await;
     assert!(matches!(event, LegEvent::ReinviteAnswered { .. }));
 
     leg.bye(None).unwrap();
-    let bye = authenticated(&carrier, "BYE").await;
+    let bye = next_authenticated_request(&carrier, "BYE").await;
     let ok = response_to(&bye.0, 200, "", None);
     carrier.send(ok.to_bytes(), bye.1).await;
     let by = LegEndedBy::Us;
@@ -81,12 +81,12 @@ async fn every_request_in_a_call_is_authenticated() {
 #[tokio::test]
 async fn bye_to_extra_fork_is_authenticated() {
     let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
-    let (_leg, mut leg_events) = call(&ua, &carrier).await;
-    let invite = authenticated(&carrier, "INVITE").await;
+    let (_leg, mut leg_events) = call_carrier(&ua, &carrier).await;
+    let invite = next_authenticated_request(&carrier, "INVITE").await;
     accept(&carrier, &invite).await;
     assert!(matches!(leg_events.next().await, LegEvent::Answered { .. }));
     accept_as(&carrier, &invite, "fork").await;
-    let (bye, from) = authenticated(&carrier, "BYE").await;
+    let (bye, from) = next_authenticated_request(&carrier, "BYE").await;
     assert_eq!(bye.headers.to_tag(), Some("fork"));
     let ok = response_to(&bye, 200, "", None);
     carrier.send(ok.to_bytes(), from).await;
@@ -96,11 +96,11 @@ async fn bye_to_extra_fork_is_authenticated() {
 #[tokio::test]
 async fn bye_for_orphaned_leg_is_authenticated() {
     let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
-    let (leg, _leg_events) = call(&ua, &carrier).await;
-    let invite = authenticated(&carrier, "INVITE").await;
+    let (leg, _leg_events) = call_carrier(&ua, &carrier).await;
+    let invite = next_authenticated_request(&carrier, "INVITE").await;
     leg.detach();
     accept(&carrier, &invite).await;
-    let (bye, from) = authenticated(&carrier, "BYE").await;
+    let (bye, from) = next_authenticated_request(&carrier, "BYE").await;
     let ok = response_to(&bye, 200, "", None);
     carrier.send(ok.to_bytes(), from).await;
     let ended = loop {
@@ -114,7 +114,7 @@ async fn bye_for_orphaned_leg_is_authenticated() {
 #[tokio::test]
 async fn unknown_realm_gets_no_credentials() {
     let (ua, carrier) = (test_ua(), ScriptedPeer::new().await);
-    let (_leg, mut leg_events) = call(&ua, &carrier).await;
+    let (_leg, mut leg_events) = call_carrier(&ua, &carrier).await;
     let (request, from) = carrier.request("INVITE").await;
     let response = challenge(&request, "thief");
     carrier.send(response.to_bytes(), from).await;

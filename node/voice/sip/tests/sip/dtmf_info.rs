@@ -26,14 +26,14 @@ impl Loss {
 }
 
 /// The INFO bodies for a call's digits, including repeated digits.
-fn bodies(call: usize) -> Vec<String> {
+fn dtmf_bodies(call: usize) -> Vec<String> {
     let digit = |n: usize| (call + n / 2) % 10;
     let body = |n| format!("Signal={}\r\nDuration={}\r\n", digit(n), 100 + n);
     (0..DIGITS_PER_CALL).map(body).collect()
 }
 
 /// Establishes an inbound call; also returns our tag.
-async fn call(ua: &TestUa, phone: &ScriptedPeer) -> (Leg, Events, String) {
+async fn establish_call(ua: &TestUa, phone: &ScriptedPeer) -> (Leg, Events, String) {
     let invite = phone.with_sdp("INVITE", 1, "a", "");
     phone.send(invite, ua.address).await;
     // Late responses from the previous call may come first.
@@ -122,8 +122,8 @@ async fn assert_digits_arrive_once(count: usize) {
     let mut phones = Vec::new();
     for number in 0..count.div_ceil(DIGITS_PER_CALL) {
         let phone = ScriptedPeer::new().await;
-        let (leg, mut events, tag) = call(&ua, &phone).await;
-        let digits = bodies(number);
+        let (leg, mut events, tag) = establish_call(&ua, &phone).await;
+        let digits = dtmf_bodies(number);
         send_digits(&ua, &phone, &tag, &digits, &mut loss).await;
         for digit in &digits {
             let expected = LegEvent::Info { content_type: CONTENT_TYPE.to_owned(), body: digit.clone().into() };

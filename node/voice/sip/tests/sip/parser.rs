@@ -1,4 +1,4 @@
-//! The parser against mutated messages, random bytes, and another implementation.
+//! Tests the parser with mutated messages and random bytes, and compares it with another implementation.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -6,8 +6,8 @@ use strowger_sip::message::{Message, parse};
 use strowger_sip::sdp;
 use strowger_tests::torture;
 
-/// Input counts for the long fuzz test. The media tests supply the rest of a million inputs: RTP, ICE checks and
-/// handshakes.
+/// Input counts for the long fuzz test. Together with the RTP, ICE and handshake inputs of the media fuzz tests, they
+/// add up to one million.
 const MESSAGES: usize = 500_000;
 const SDPS: usize = 200_000;
 /// Allowed memory growth after the first tenth of the messages, in KiB.
@@ -112,7 +112,7 @@ fn resident_kib() -> u64 {
 }
 
 /// Up to a dozen deterministic mutations (SplitMix64).
-fn edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
+fn generate_edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
     let mut next = || {
         *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -131,7 +131,7 @@ fn fuzzed_input_neither_panics_nor_leaks() {
     let (mut state, mut before, mut accepted) = (1, 0, 0);
     for i in 0..MESSAGES {
         let mut bytes = messages[i % messages.len()].clone();
-        mutate(&mut bytes, &edits(&mut state));
+        mutate(&mut bytes, &generate_edits(&mut state));
         match parse(&bytes) {
             Ok(message) => {
                 call_accessors(&message);
@@ -149,7 +149,7 @@ fn fuzzed_input_neither_panics_nor_leaks() {
     accepted = 0;
     for _ in 0..SDPS {
         let mut bytes = SAMPLE_SDP.as_bytes().to_vec();
-        mutate(&mut bytes, &edits(&mut state));
+        mutate(&mut bytes, &generate_edits(&mut state));
         let parsed = sdp::parse(&String::from_utf8_lossy(&bytes));
         accepted += usize::from(parsed.is_ok());
     }

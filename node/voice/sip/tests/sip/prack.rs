@@ -169,7 +169,7 @@ fn reliable_response(invite: &Request, peer: &ScriptedPeer, (status, tag): (u16,
 }
 
 /// Answers the next PRACK, and returns its To tag, RAck and CSeq.
-async fn prack(peer: &ScriptedPeer, ua: &TestUa) -> (String, String, u32) {
+async fn answer_next_prack(peer: &ScriptedPeer, ua: &TestUa) -> (String, String, u32) {
     let (prack, _) = peer.request("PRACK").await;
     peer.send(response_to(&prack, 200, "", None).to_bytes(), ua.address).await;
     let headers = &prack.headers;
@@ -195,7 +195,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     peer.send(response.to_bytes(), ua.address).await;
     assert_eq!(events.next().await, LegEvent::Ringing);
     let expected = |tag: &str, rack: &str, cseq| (tag.to_owned(), rack.to_owned(), cseq);
-    assert_eq!(prack(&peer, &ua).await, expected("one", "7 1 INVITE", 2));
+    assert_eq!(answer_next_prack(&peer, &ua).await, expected("one", "7 1 INVITE", 2));
     // Duplicate and out-of-order responses are ignored.
     peer.send(response.to_bytes(), ua.address).await;
     let ninth = reliable_response(&invite, &peer, (182, "one"), 9);
@@ -205,11 +205,11 @@ async fn each_fork_gets_its_pracks_in_order() {
     peer.send(eighth.to_bytes(), ua.address).await;
     let progress = LegEvent::Progress { status: 183, sdp: Some(sdp(2)) };
     assert_eq!(events.next().await, progress);
-    assert_eq!(prack(&peer, &ua).await, expected("one", "8 1 INVITE", 3));
+    assert_eq!(answer_next_prack(&peer, &ua).await, expected("one", "8 1 INVITE", 3));
     let two = reliable_response(&invite, &peer, (180, "two"), 1);
     peer.send(two.to_bytes(), ua.address).await;
     assert_eq!(events.next().await, LegEvent::Ringing);
-    assert_eq!(prack(&peer, &ua).await, expected("two", "1 1 INVITE", 2));
+    assert_eq!(answer_next_prack(&peer, &ua).await, expected("two", "1 1 INVITE", 2));
     let answer = response_to(&invite, 200, "", Some("one"))
         .with_header(HeaderName::Contact, format!("<sip:one@{}>", peer.address()))
         .with_body("application/sdp", sdp(3));
@@ -236,7 +236,7 @@ async fn latest_sdp_wins_after_a_reliable_answer() {
             let ringing = reliable_response(&invite, &peer, (183, "one"), rseq);
             let ringing = ringing.with_body("application/sdp", sdp(version));
             peer.send(ringing.to_bytes(), ua.address).await;
-            prack(&peer, &ua).await;
+            answer_next_prack(&peer, &ua).await;
         }
         let mut answer = response_to(&invite, 200, "", Some("one"));
         if let Some(version) = in_200 {
@@ -261,7 +261,7 @@ async fn every_fork_of_a_large_ring_group_gets_a_prack() {
         let tag = format!("phone{number}");
         let ringing = reliable_response(&invite, &peer, (180, tag.as_str()), 1);
         peer.send(ringing.to_bytes(), ua.address).await;
-        assert_eq!(prack(&peer, &ua).await.0, tag);
+        assert_eq!(answer_next_prack(&peer, &ua).await.0, tag);
     }
 }
 
@@ -279,7 +279,7 @@ async fn resumed_invite_keeps_cseq_and_later_requests_skip_ahead() {
             let ringing = reliable_response(&invite, &peer, (180, "one"), 7);
             peer.send(ringing.to_bytes(), ua.address).await;
             assert_eq!(events.next().await, LegEvent::Ringing);
-            let (_, rack, cseq) = prack(&peer, &ua).await;
+            let (_, rack, cseq) = answer_next_prack(&peer, &ua).await;
             assert_eq!((rack.as_str(), cseq), ("7 1 INVITE", 300_001));
         }
         let ok = response_to(&invite, 200, "", Some("one"));

@@ -1,4 +1,4 @@
-//! Which requests move a dialog to another address, and which do not.
+//! Tests for which in-dialog requests move a dialog to the peer's new address.
 
 use strowger_sip::leg::{Leg, LegEvent};
 use strowger_sip::message::response_to;
@@ -29,8 +29,9 @@ impl Call {
         self.phone.request_text(method, cseq, &format!("m{cseq}"), &self.tag, EMPTY_BODY)
     }
 
-    /// Delivers a request as if another node had received it. True if the dialog follows.
-    fn follows(&self, request: &str, protocol: Protocol, source: &ScriptedPeer) -> bool {
+    /// Injects a request as if another node had received it from `source`. Returns true if the dialog then uses that
+    /// flow.
+    fn inject_and_check_flow(&self, request: &str, protocol: Protocol, source: &ScriptedPeer) -> bool {
         let flow = Flow::new(protocol, self.ua.address, source.address());
         self.ua.endpoint.inject(request.as_bytes(), flow);
         self.leg.flow() == Some(flow)
@@ -48,7 +49,11 @@ async fn host_change_needs_a_target_refresh_but_port_change_does_not() {
     for (method, refreshes) in [("INVITE", true), ("UPDATE", true), ("INFO", false), ("OPTIONS", false)] {
         for (source, follows) in [(&host, refreshes), (&port, true)] {
             let call = Call::new("").await;
-            assert_eq!(call.follows(&call.request(method, 2), Protocol::Udp, source), follows, "{method}");
+            assert_eq!(
+                call.inject_and_check_flow(&call.request(method, 2), Protocol::Udp, source),
+                follows,
+                "{method}"
+            );
         }
     }
 }
@@ -57,7 +62,7 @@ async fn host_change_needs_a_target_refresh_but_port_change_does_not() {
 async fn stray_and_replayed_requests_do_not_move_the_dialog() {
     let (call, stray) = (Call::new("").await, other_host().await);
     let update = call.request("UPDATE", 5);
-    assert!(call.follows(&update, Protocol::Udp, &call.phone));
+    assert!(call.inject_and_check_flow(&update, Protocol::Udp, &call.phone));
     for request in [
         update,
         call.request("UPDATE", 4),
@@ -65,10 +70,10 @@ async fn stray_and_replayed_requests_do_not_move_the_dialog() {
         call.request("UPDATE", 7).replace(&call.tag, "other"),
         call.request("UPDATE", 8).replace("script-", "other-"),
     ] {
-        assert!(!call.follows(&request, Protocol::Udp, &stray), "{request}");
+        assert!(!call.inject_and_check_flow(&request, Protocol::Udp, &stray), "{request}");
     }
     let foreign_contact = call.request("UPDATE", 9).replace("script@127.0.0.1", "script@127.0.0.2");
-    assert!(call.follows(&foreign_contact, Protocol::Udp, &call.phone));
+    assert!(call.inject_and_check_flow(&foreign_contact, Protocol::Udp, &call.phone));
 }
 
 #[tokio::test]
@@ -76,7 +81,7 @@ async fn unauthenticated_peers_and_proxies_cannot_roam() {
     let (guest, other) = (Call::new("").await, other_host().await);
     ROAMING.lock().unwrap().retain(|token| *token != guest.leg.token());
     for call in [guest, Call::new("Record-Route: <sip:127.0.0.1;lr>\r\n").await] {
-        assert!(!call.follows(&call.request("UPDATE", 2), Protocol::Udp, &other));
+        assert!(!call.inject_and_check_flow(&call.request("UPDATE", 2), Protocol::Udp, &other));
     }
 }
 
@@ -93,7 +98,7 @@ async fn transport_changes_with_the_contact_but_never_downgrades() {
         (7, Protocol::Udp, "", false),
     ] {
         let request = call.request("UPDATE", cseq).replace(&contact, &format!("{contact}{parameter}"));
-        assert_eq!(call.follows(&request, protocol, &call.phone), follows, "{request}");
+        assert_eq!(call.inject_and_check_flow(&request, protocol, &call.phone), follows, "{request}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! A scripted peer against one endpoint: message loss, forking, ordering and streams.
+//! Tests one endpoint against a scripted peer: message loss, forking, ordering and TCP framing.
 
 use crate::common::{
     EMPTY_BODY, Events, HandlerEvent, SDP, ScriptedPeer, TestUa, events, next_token, sdp, spec, test_ua, test_ua_with,
@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// The peer's 200 to an INVITE.
-fn ok(invite: &Request, peer: &ScriptedPeer, tag: &str) -> Response {
+fn ok_response(invite: &Request, peer: &ScriptedPeer, tag: &str) -> Response {
     response_to(invite, 200, "", Some(tag))
         .with_header(HeaderName::Contact, format!("<sip:{tag}@{}>", peer.address()))
         .with_body("application/sdp", sdp(2))
@@ -23,7 +23,7 @@ async fn retransmitted_200_gets_the_same_ack() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
     let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
     let (invite, _) = peer.request("INVITE").await;
-    let answer = ok(&invite, &peer, "one").to_bytes();
+    let answer = ok_response(&invite, &peer, "one").to_bytes();
     peer.send(&answer, ua.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     // A 200 retransmitted before our ACK is absorbed. One after it gets the same ACK again.
@@ -42,9 +42,9 @@ async fn extra_forks_get_ack_and_bye() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
     let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
     let (invite, _) = peer.request("INVITE").await;
-    peer.send(ok(&invite, &peer, "one").to_bytes(), ua.address).await;
+    peer.send(ok_response(&invite, &peer, "one").to_bytes(), ua.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
-    peer.send(ok(&invite, &peer, "two").to_bytes(), ua.address).await;
+    peer.send(ok_response(&invite, &peer, "two").to_bytes(), ua.address).await;
     let (ack, _) = peer.request("ACK").await;
     assert_eq!(ack.headers.to_tag(), Some("two"));
     let (bye, _) = peer.request("BYE").await;
@@ -66,7 +66,7 @@ async fn ok_crossing_cancel_gets_ack_and_bye() {
     leg.cancel().unwrap();
     let (cancel, _) = peer.request("CANCEL").await;
     assert_eq!(cancel.headers.via(), invite.headers.via());
-    peer.send(ok(&invite, &peer, "one").to_bytes(), ua.address).await;
+    peer.send(ok_response(&invite, &peer, "one").to_bytes(), ua.address).await;
     peer.request("ACK").await;
     peer.request("BYE").await;
     assert!(matches!(events.next().await, LegEvent::Failed { status: 487, .. }));
@@ -91,7 +91,7 @@ async fn crossed_200_is_reported_to_the_owner() {
         // With any other cause, phones log a missed call.
         let elsewhere = Some("SIP;cause=200;text=\"Call completed elsewhere\"");
         assert_eq!(cancel.headers.get(&HeaderName::Reason), elsewhere);
-        let answer = ok(&invite, &peer, "one").to_bytes();
+        let answer = ok_response(&invite, &peer, "one").to_bytes();
         peer.send(&answer, ua.address).await;
         peer.request("ACK").await;
         let crossed = events.next().await;
@@ -128,7 +128,7 @@ async fn unacknowledged_200_is_retransmitted_then_ends_the_leg() {
 }
 
 #[tokio::test]
-async fn reinvite_implies_a_lost_ack() {
+async fn reinvite_acts_as_implicit_ack() {
     for (has_offer, status) in [(true, 200), (false, 500)] {
         let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
         let invite = match has_offer {
@@ -265,11 +265,11 @@ fn ua_with_default_timers() -> TestUa {
     test_ua_with(false, |config| config.intervals = Intervals::default())
 }
 
-/// An answered call whose far end has just received our re-INVITE.
-async fn reinvited(ua: &TestUa, peer: &ScriptedPeer) -> (Leg, Events, Request) {
+/// Establishes a call and sends a re-INVITE. Returns once the peer has received it.
+async fn establish_call_and_reinvite(ua: &TestUa, peer: &ScriptedPeer) -> (Leg, Events, Request) {
     let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
     let (invite, _) = peer.request("INVITE").await;
-    peer.send(ok(&invite, peer, "one").to_bytes(), ua.address).await;
+    peer.send(ok_response(&invite, peer, "one").to_bytes(), ua.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
     leg.reinvite(Some(sdp(2))).unwrap();
@@ -292,7 +292,7 @@ async fn assert_nothing_sent(ua: &TestUa, peer: &ScriptedPeer) {
 #[tokio::test]
 async fn reinvite_481_ends_the_leg_without_bye() {
     let (ua, peer) = (ua_with_default_timers(), ScriptedPeer::new().await);
-    let (_leg, mut events, reinvite) = reinvited(&ua, &peer).await;
+    let (_leg, mut events, reinvite) = establish_call_and_reinvite(&ua, &peer).await;
     peer.send(response_to(&reinvite, 481, "", None).to_bytes(), ua.address).await;
     assert_eq!(events.next().await, LegEvent::ReinviteFailed { status: 481 });
     let ended = LegEvent::Ended { by: LegEndedBy::Peer, q850: None };
@@ -304,7 +304,7 @@ async fn reinvite_481_ends_the_leg_without_bye() {
 #[tokio::test]
 async fn reinvite_timeout_ends_the_leg_as_lost() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
-    let (_leg, mut events, _reinvite) = reinvited(&ua, &peer).await;
+    let (_leg, mut events, _reinvite) = establish_call_and_reinvite(&ua, &peer).await;
     assert_eq!(events.next().await, LegEvent::ReinviteFailed { status: 408 });
     let ended = LegEvent::Ended { by: LegEndedBy::Lost, q850: None };
     assert_eq!(events.next().await, ended);
@@ -315,11 +315,11 @@ async fn reinvite_timeout_ends_the_leg_as_lost() {
 async fn bye_waits_for_the_reinvite_response() {
     for status in [200, 481, 488] {
         let (ua, peer) = (ua_with_default_timers(), ScriptedPeer::new().await);
-        let (leg, mut events, reinvite) = reinvited(&ua, &peer).await;
+        let (leg, mut events, reinvite) = establish_call_and_reinvite(&ua, &peer).await;
         leg.bye(Some(16)).unwrap();
         assert_nothing_sent(&ua, &peer).await;
         let answer = match status {
-            200 => ok(&reinvite, &peer, "one"),
+            200 => ok_response(&reinvite, &peer, "one"),
             _ => response_to(&reinvite, status, "", None),
         };
         peer.send(answer.to_bytes(), ua.address).await;
@@ -338,7 +338,7 @@ async fn bye_waits_for_the_reinvite_response() {
 #[tokio::test]
 async fn bye_is_sent_if_the_reinvite_stays_unanswered() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
-    let (leg, mut events, _reinvite) = reinvited(&ua, &peer).await;
+    let (leg, mut events, _reinvite) = establish_call_and_reinvite(&ua, &peer).await;
     leg.bye(None).unwrap();
     let (bye, _) = peer.request("BYE").await;
     peer.send(response_to(&bye, 200, "", None).to_bytes(), ua.address).await;
@@ -352,7 +352,7 @@ async fn dropped_leg_stops_retransmitting() {
     for tag in ["one", "two"] {
         let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
         let (invite, _) = peer.request("INVITE").await;
-        peer.send(ok(&invite, &peer, tag).to_bytes(), ua.address).await;
+        peer.send(ok_response(&invite, &peer, tag).to_bytes(), ua.address).await;
         assert!(matches!(events.next().await, LegEvent::Answered { .. }));
         leg.ack(None).unwrap();
         peer.request("ACK").await;
@@ -463,7 +463,7 @@ async fn another_fork_cannot_end_the_leg() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
     let (leg, mut events) = ua.call(peer.address(), Some(SDP.to_owned()));
     let (invite, _) = peer.request("INVITE").await;
-    peer.send(ok(&invite, &peer, "one").to_bytes(), ua.address).await;
+    peer.send(ok_response(&invite, &peer, "one").to_bytes(), ua.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
     leg.ack(None).unwrap();
     let tag = invite.headers.from_tag().unwrap();
@@ -539,7 +539,7 @@ async fn retries_with_the_peers_min_se_after_422() {
     let (retry, _) = peer.request("INVITE").await;
     assert_eq!(session_headers(&retry), (Some(600), Some(600)));
     assert_eq!(retry.headers.cseq().unwrap().number, 2);
-    let answer = ok(&retry, &peer, "one")
+    let answer = ok_response(&retry, &peer, "one")
         .with_header(HeaderName::Require, "timer")
         .with_header(HeaderName::SessionExpires, "600;refresher=uac");
     peer.send(answer.to_bytes(), ua.address).await;

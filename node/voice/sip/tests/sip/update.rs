@@ -170,7 +170,7 @@ async fn identity_update_waits_for_the_pending_offer() {
 }
 
 #[tokio::test]
-async fn we_refresh_a_timer_inserted_by_a_proxy() {
+async fn uas_refreshes_session_timer_inserted_by_proxy() {
     let (ua, peer) = (test_ua(), ScriptedPeer::new().await);
     let (leg, _events, ok) = establish_call(&ua, &peer, "Session-Expires: 600\r\n").await;
     let agreed = ok.headers.get(&HeaderName::SessionExpires);

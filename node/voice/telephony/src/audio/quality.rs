@@ -40,11 +40,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a far end that has resumed after an earlier silence, since it may use silence suppression.
 const DTX_SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
-/// By this time the other far end would have been flagged too if it were also silent.
+/// How long a silence must last to count as one-way audio. The delay allows time to detect whether the other far end is
+/// silent too.
 const ONE_WAY_AFTER: Duration = Duration::from_millis(2_500);
 /// Maximum concurrent per-call alarms. A node can report only a limited number of alarms, and others matter more.
 const ONE_WAY_ALARMS_MAX: usize = 8;
-/// Two seconds of packets. A far end that reports none of this many as received has no audio.
+/// Two seconds' worth of packets. If we send at least this many between two RTCP reports and the far end receives none,
+/// it is considered to have no audio.
 const PACKETS_SENT_MIN: u32 = 100;
 /// How long a peer's statistics stay valid. They are refreshed every five seconds.
 const PEER_REPORT_TTL: Duration = Duration::from_secs(12);
@@ -130,13 +132,13 @@ impl LegAudioMonitor {
         self.partner.map(|(leg, _)| leg)
     }
 
-    /// Processes the engine's counters, and returns the receive statistics since the last call.
+    /// Processes the engine's counters, and returns the receive statistics since the previous measurement.
     fn measure(&mut self, stats: &LegStats) -> Option<QualityInterval> {
-        let inbound = received(&self.last_stats, stats);
+        let inbound = inbound_interval(&self.last_stats, stats);
         self.last_stats = *stats;
         let mut outbound = None;
         if stats.remote_reports != self.last_report_stats.remote_reports {
-            outbound = delivered(&self.last_report_stats, stats);
+            outbound = outbound_interval(&self.last_report_stats, stats);
             self.last_report_stats = *stats;
             self.receives_nothing = outbound.is_some_and(|interval| interval.lost == interval.packets);
         }
@@ -250,7 +252,7 @@ impl LegAudioMonitor {
         })
     }
 
-    /// Like `live_quality`, but only if it has changed since the last call.
+    /// Like `live_quality`, but only if it has changed since it was last taken.
     pub fn take_update(&mut self, now: Instant) -> Option<LiveQuality> {
         let is_dirty = std::mem::take(&mut self.is_dirty);
         is_dirty.then(|| self.live_quality(now)).flatten()
@@ -262,7 +264,7 @@ fn saturating_u32(count: u64) -> u32 {
 }
 
 /// Receive statistics between two counter samples; `None` if no packets arrived.
-fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
+fn inbound_interval(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let arrived = now.packets_received.saturating_sub(before.packets_received);
     let lost = now.packets_lost.saturating_sub(before.packets_lost);
     (arrived > 0).then(|| QualityInterval {
@@ -274,7 +276,7 @@ fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
 }
 
 /// The far end's receive statistics between two of its RTCP reports; `None` before the second report.
-fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
+fn outbound_interval(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let expected = i64::from(now.remote_highest) - i64::from(before.remote_highest);
     let sent = saturating_u32(now.sent_when_reported.saturating_sub(before.sent_when_reported));
     let lost = now.remote_lost.saturating_sub(before.remote_lost);
@@ -317,7 +319,7 @@ struct Counts {
     /// Since startup, by kind of far end.
     scores: [MosHistogram; KINDS.len()],
     one_way: usize,
-    /// The current minute's legs and sample for each trunk, and under `None` for all phones.
+    /// The legs seen and the quality sampled in the current minute, by trunk. The `None` key covers all phones.
     minute: BTreeMap<Option<TenantKey<TrunkName>>, (BTreeSet<LegId>, QualitySample)>,
     has_phone_alarm: bool,
 }

@@ -9,13 +9,13 @@
 //!
 //! A phone that has crashed and restarted has lost its dialog, but still answers OPTIONS (RFC 5057). A silent far end
 //! that responds is therefore also probed with a re-INVITE, which it accepts only if it knows the dialog and otherwise
-//! rejects with 481. That repeats every few minutes, or when a phone of the extension registers as if it had restarted.
+//! rejects with 481. The re-INVITE is repeated every few minutes, and whenever the extension registers with a new
+//! Call-ID, which suggests a restart.
 //!
 //! A far end that has never sent RTP is probed the same way if it has advertised its supported methods, as phones do.
 //! Any response counts, even one that rejects OPTIONS. Other far ends may be scripted UAs that abort the call on an
-//! unexpected request. If such a far end is the caller, we retransmit our 200 OK, which it acknowledges if it is alive,
-//! and send a probe only if it does not. If it is the callee, there is nothing it expects that we could send, so it is
-//! not probed for a few minutes.
+//! unexpected request. If such a far end is the caller, we retransmit our 200 OK and probe it only if no ACK follows.
+//! If it is the callee, no message is safe to send, so probing is delayed by a few minutes.
 //!
 //! A fax machine sends nothing while it receives a page. It is probed with OPTIONS only, because an offer could disrupt
 //! the page.
@@ -44,7 +44,7 @@ use crate::{Shared, legs};
 /// Delay before probing a far end that has never sent RTP or advertised its methods: it may be a scripted UA that does
 /// not expect the request.
 const SCRIPTED_PROBE_DELAY: Duration = Duration::from_secs(300);
-/// If such a far end is the caller, our 200 OK is retransmitted for this long before it is probed.
+/// How long our 200 OK is retransmitted to a possibly scripted caller before it is probed with OPTIONS.
 const OK_RETRANSMIT_WINDOW: Duration = Duration::from_secs(5);
 /// How often a silent far end is probed with OPTIONS.
 const OPTIONS_INTERVAL: Duration = Duration::from_secs(10);
@@ -52,8 +52,9 @@ const OPTIONS_INTERVAL: Duration = Duration::from_secs(10);
 const OPTIONS_RETRY: Duration = Duration::from_secs(2);
 /// How often a silent far end is probed with a re-INVITE, which a phone may show to its user.
 const REINVITE_INTERVAL: Duration = crate::limits::DIALOG_PROBE_INTERVAL;
-/// A far end that does not respond within this time is dead. SIP retransmits the request five times in it. The engine
-/// reports silence after 10 s, so the other party is released within half a minute.
+/// A far end that does not respond to a probe within this time is considered dead. This allows five SIP
+/// retransmissions. Together with the 10 s that the engine takes to report silence, it releases the other party within
+/// half a minute.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
 /// How often the silent legs are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,8 +62,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The shortest loss of quorum that counts as an outage. A failover is quicker, and phones retransmit their BYE for
 /// much longer.
 const OUTAGE_MIN: Duration = Duration::from_secs(5);
-/// How long after an outage the affected calls may still be resumed. The last ones follow when the nodes that did not
-/// return are declared dead.
+/// How long after an outage a resumed call is assumed to have been affected by it. The last such calls are resumed only
+/// once the nodes that did not come back are declared dead.
 const POST_OUTAGE_WINDOW: Duration = Duration::from_secs(20);
 
 /// Tracks legs that have stopped sending RTP, or are not expected to send any.
@@ -221,14 +222,15 @@ impl RtpTimeouts {
         self.track(leg, ProbeState::for_kind(packets, kind, now));
     }
 
-    /// Starts tracking a leg that is on hold, receive-only or in a fax session. It knew the dialog when it negotiated
-    /// that, so the re-INVITE is deferred.
+    /// Starts tracking a leg that is on hold, receive-only or in a fax session. Negotiating that state showed that the
+    /// far end still had the dialog, so the re-INVITE probe is deferred.
     fn track_exempt(&self, leg: LegId, (packets, kind): (u64, PeerKind), now: Instant) {
         let probe = ProbeState { reinvite_at: now + REINVITE_INTERVAL, ..ProbeState::for_kind(packets, kind, now) };
         self.track(leg, probe);
     }
 
-    /// A resumed leg sends no RTP, so probe it immediately. A re-INVITE follows unless it is allowed to be silent.
+    /// Schedules an immediate probe for a resumed leg that sends no RTP. A re-INVITE follows unless the leg is allowed
+    /// to be silent.
     pub fn on_resumed(&self, leg: LegId, may_be_silent: bool, now: Instant) {
         let reinvite_at = if may_be_silent { now + REINVITE_INTERVAL } else { now };
         let probe = ProbeState::new(0, now, reinvite_at);
@@ -256,7 +258,7 @@ impl RtpTimeouts {
             && probe.probed_at.take().is_some()
         {
             probe.options_at = now + OPTIONS_INTERVAL;
-            // It accepts OPTIONS.
+            // The far end tolerates OPTIONS, so the 200 OK workaround is no longer needed.
             probe.probe_with_ok = false;
         }
     }
@@ -294,8 +296,9 @@ impl RtpTimeouts {
         }
     }
 
-    /// This node may not send without a lease, so cancel the probe timeouts and probe again later.
-    fn wait_for_lease(&self, now: Instant) {
+    /// Cancels the probe timeouts while this node has no lease and cannot send. The probes are repeated once it has
+    /// one.
+    fn suspend_probes(&self, now: Instant) {
         for probe in self.legs.lock().values_mut() {
             probe.ok_resent_at = None;
             if probe.probed_at.take().is_some() {
@@ -343,7 +346,8 @@ impl RtpTimeouts {
             }
             // No action is due if it has just responded.
             let due = probe.due(now);
-            // It may have sent RTP, so never give up without the engine's confirmation.
+            // The far end may have sent RTP in the meantime, so never end the leg without a packet count from the
+            // engine.
             let due = due.filter(|due| *due != ProbeAction::GiveUp || *count != RtpCount::Unknown);
             let Some(due) = due else {
                 return true;
@@ -387,7 +391,7 @@ pub async fn run(shared: Arc<Shared>) {
         shared.legs.wait_non_empty().await;
         interval.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_fenced) {
-            shared.rtp_timeouts.wait_for_lease(Instant::now());
+            shared.rtp_timeouts.suspend_probes(Instant::now());
             continue;
         }
         let task_shared = Arc::clone(&shared);
@@ -613,7 +617,7 @@ mod tests {
         let count_of = |_| RtpCount::Packets(100);
         assert_eq!(timeouts.due(started, count_of), [(alive, ProbeAction::Options)]);
         let later = started + PROBE_TIMEOUT * 2;
-        timeouts.wait_for_lease(later);
+        timeouts.suspend_probes(later);
         assert_eq!(timeouts.due(later, count_of), [(alive, ProbeAction::Options)]);
     }
 

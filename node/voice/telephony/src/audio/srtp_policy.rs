@@ -87,7 +87,7 @@ pub fn rejection_reason(
         EncryptionPolicy::Preferred => SrtpPolicy::Optional(LocalSrtpKeys::default()),
         EncryptionPolicy::Off => SrtpPolicy::Off,
     };
-    // If the caller sent no offer, ours sets the policy.
+    // Without an SDP offer there is nothing to check: we make the offer, according to the policy.
     let reason = SessionError::from(sdp::check_srtp_policy(sdp?, &policy).err()?);
     Some((cause_of(&reason), reason.to_string()))
 }
@@ -121,7 +121,7 @@ mod tests {
     use crate::audio::playback::leg_key;
 
     /// The SDP of a phone with an SDES key that repeats this character.
-    fn phone(transport: &str, fill: &str) -> String {
+    fn phone_sdp(transport: &str, fill: &str) -> String {
         let key = fill.repeat(40);
         format!(
             "v=0\r\no=- 1 1 IN IP4 127.0.0.9\r\ns=-\r\nc=IN IP4 127.0.0.9\r\nt=0 0\r\n\
@@ -130,8 +130,8 @@ mod tests {
         )
     }
 
-    fn plain() -> String {
-        let text = phone("RTP/AVP", "A");
+    fn plain_rtp_sdp() -> String {
+        let text = phone_sdp("RTP/AVP", "A");
         let (text, _) = text.split_once("a=crypto").expect("crypto attribute");
         text.to_owned()
     }
@@ -155,9 +155,9 @@ mod tests {
         };
         let (udp, tls, wss) = (Protocol::Udp, Protocol::Tls, Protocol::Wss);
         let (insecure, unencrypted, no_codec) = (Cause::NOT_SECURE, Cause::UNENCRYPTED, Cause::NO_CODEC);
-        let (plain, optional) = (plain(), phone("RTP/AVP", "A"));
-        let [srtp_only, unknown] = ["A", "?"].map(|fill| phone("RTP/SAVP", fill));
-        let browser = phone("UDP/TLS/RTP/SAVPF", "A");
+        let (plain, optional) = (plain_rtp_sdp(), phone_sdp("RTP/AVP", "A"));
+        let [srtp_only, unknown] = ["A", "?"].map(|fill| phone_sdp("RTP/SAVP", fill));
+        let browser = phone_sdp("UDP/TLS/RTP/SAVPF", "A");
         for (extension, to, protocol, sdp, expected) in [
             ("1000", "1001", udp, &plain, None),
             ("1000", "1001", udp, &optional, None),
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn only_emergency_calls_accept_srtp_when_encryption_is_off() {
-        let offer = |transport| Offer::parse(Some(&phone(transport, "A"))).expect("supported codec");
+        let offer = |transport| Offer::parse(Some(&phone_sdp(transport, "A"))).expect("supported codec");
         for (transport, is_srtp_only) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
             assert_eq!(is_encrypted_only(&offer(transport)), is_srtp_only, "{transport}");
             assert_eq!(effective_mode(EncryptionPolicy::Off, false, is_srtp_only), EncryptionPolicy::Off);
@@ -223,7 +223,7 @@ mod tests {
                 EncryptionPolicy::Off | EncryptionPolicy::Preferred => "RTP/AVP",
             };
             assert!(before.offer().contains(transport));
-            let answer = phone(transport, "A");
+            let answer = phone_sdp(transport, "A");
             before.accept_answer(&engine, &answer).expect("compatible SDP");
             assert_eq!(before.is_encrypted(), Some(is_encrypted));
             let (ours, theirs) = before.descriptions();
@@ -242,7 +242,7 @@ mod tests {
             }
             if is_encrypted {
                 let same = before.stage_offer(&answer).expect("compatible SDP");
-                let other = before.stage_offer(&phone(transport, "B")).expect("compatible SDP");
+                let other = before.stage_offer(&phone_sdp(transport, "B")).expect("compatible SDP");
                 assert_eq!((same, other), (true, false), "a new key is a change");
             }
             engine.close(leg_key(LegId(1))).expect("open");

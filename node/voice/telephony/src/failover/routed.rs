@@ -23,7 +23,8 @@ use super::{addresses, stale_connections};
 use crate::Shared;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A holder reports later than the standby nodes, so that nothing moves when all of them lose the same router.
+/// The holder of an address reports a failure this much later than the standby nodes. If all of them lose the same
+/// router, the standbys are then already barred, and the address does not move needlessly.
 const HOLDER_DELAY: Duration = Duration::from_millis(250);
 /// The minimum interval between two reports of the same failure.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,14 +35,15 @@ impl HookOwner for Weak<Shared> {
     }
 
     fn on_acquired(&self, address: IpAddr) {
-        // Only now do the phones' replies reach this host.
+        // The phones' replies to the resets reach this host only after the hook has moved the address.
         if let Some(shared) = self.upgrade() {
             task::spawn(stale_connections::reset_connections(shared, address));
         }
     }
 }
 
-/// Renews the addresses, and follows the routers while there is no lease. Never waits for a commit.
+/// Renews the routed addresses. While there is no lease, it also checks the learned routes for a newer holder. Never
+/// waits for a commit.
 pub(crate) async fn maintain(shared: Arc<Shared>) {
     let mut renewed_at = Instant::now();
     let mut sessions = None;
@@ -81,7 +83,7 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
         let previous = std::mem::take(&mut report_at);
         for row in &rows {
             let mut causes =
-                rows.iter().filter(|other| other.address == row.address || moves_pair(&shared, row, other));
+                rows.iter().filter(|other| other.address == row.address || should_move_pair(&shared, row, other));
             let failure = causes.find_map(|other| failure_reason(&shared, other, &unannounced));
             if !needs_report(&shared, row, failure.is_some()) {
                 continue;
@@ -128,9 +130,10 @@ fn failure_reason(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> 
     has_failed.then_some(AddressBarReason::HookFailed)
 }
 
-/// True if a failure of `ipv6` also counts for its IPv4 address, because only that can move the pair to a node that
-/// serves both. This ends once this node is barred from `ipv6`, so that it remains a standby for IPv4.
-fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
+/// True if a failure of `ipv6` should also be reported for its paired IPv4 address. The IPv6 address follows the IPv4
+/// one, so that is the only way to move the pair to a node that can serve both. It no longer applies once this node is
+/// barred from `ipv6`, so that the node remains a standby for IPv4.
+fn should_move_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
     if ipv6.follows != Some(ipv4.address) || ipv6.membership.is_some() || ipv6.barred.contains_key(&shared.node) {
         return false;
     }
@@ -213,7 +216,8 @@ fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
     }
 }
 
-/// An address needs a session with one of its `bgp_peers`. If it has none, any session or a hook will do.
+/// True if none of the established `peers` can announce the address. An address listed in `bgp_peers` needs a session
+/// with one of its routers. For any other address, any session or an address hook is enough.
 fn lacks_session(config: &RoutingConfig, address: IpAddr, peers: &[IpAddr]) -> bool {
     let mut required = config.bgp_peers.iter().filter(|(network, _)| network.contains(&address)).peekable();
     if required.peek().is_none() {

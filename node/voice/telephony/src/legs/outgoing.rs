@@ -96,8 +96,8 @@ impl LegTable {
     }
 }
 
-/// The RTP port priority of a call's legs. If one extension places many emergency calls, only the first ones get the
-/// last ports.
+/// The RTP port priority of a call's legs. Emergency calls may use the last free ports, but if one extension places
+/// many, only its first few may.
 fn call_port_priority(state: &State, call: &CallRow) -> PortPriority {
     if call.emergency.is_some() && state.has_emergency_precedence(call) {
         PortPriority::Urgent
@@ -346,7 +346,8 @@ impl NodeLegs {
             headers,
             credentials: route.credentials,
             resumed_epoch: continued.map(|_| call.epoch),
-            // A carrier bills an answer that crosses our CANCEL, so it must count towards the limits.
+            // If an answer crosses our CANCEL, the carrier still bills the call, so it must count towards the call
+            // limits.
             reports_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
             response_timeout: match timeouts {
                 Some((_, abort_after)) => abort_after,
@@ -468,7 +469,7 @@ fn is_browser(contact: &Uri) -> bool {
 /// The hangup cause for a leg that has no usable flow.
 fn unreachable_cause(is_trunk: bool, target: &LegTarget) -> Cause {
     // A trunk's host may not be resolved yet, in which case the next trunk is tried. A disconnected phone will
-    // reconnect, so this must not count as a missed call for its agent.
+    // reconnect, so its cause must not count as a missed call for the agent.
     if is_trunk {
         strowger_model::trunk::UNREACHABLE
     } else if target.flow.is_some() {
@@ -558,14 +559,13 @@ fn registered_flow(
         // A phone on this host may advertise its LAN address and listen only there.
         let is_local = |hop_address: &SocketAddr| is_loopback(&remote) && is_local_host(hop_address.ip());
         // Any other phone whose Contact names another host is behind a NAT, which blocks inbound connections.
-        let hop_address =
-            hop_address.filter(|hop_address| hop.is_proxy || is_source_host(hop_address) || is_local(hop_address))?;
+        let hop_address = hop_address.filter(|addr| hop.is_proxy || is_source_host(addr) || is_local(addr))?;
         // The source port of the old connection is not a listening port.
         let host = if is_local(&hop_address) { hop_address.ip() } else { remote.ip() };
         let listen_address = SocketAddr::new(host, hop_address.port());
         return (!is_trunk).then(|| new_flow(Protocol::Tcp, address, listen_address, ports));
     }
-    let hop_address = hop_address.filter(|hop_address| hop.is_proxy && is_source_host(hop_address) && !is_trunk);
+    let hop_address = hop_address.filter(|addr| hop.is_proxy && is_source_host(addr) && !is_trunk);
     Some(match hop_address {
         Some(hop_address) => {
             let protocol = protocol_of(hop.uri).unwrap_or(Protocol::Udp);

@@ -1,7 +1,8 @@
-//! Leg recovery: redials a phone whose dialog did not survive a re-INVITE failover, under the same leg id.
+//! Leg recovery: redials a phone whose dialog did not survive a re-INVITE failover, under the same leg ID.
 //!
-//! The first INVITE has a Replaces header (RFC 3891), so a phone that still shows the call continues it without ringing.
-//! If that fails, the old dialog gets a BYE and the phone rings. `apply` holds the other party and ends the wait.
+//! The first INVITE has a Replaces header (RFC 3891), so a phone that still shows the call continues it without
+//! ringing. If that fails, the old dialog gets a BYE and the phone rings. The state machine keeps the other party on
+//! hold in the meantime, and sets the deadline.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,7 +23,7 @@ use crate::audio::playback::leg_key;
 use crate::audio::session::MediaSession;
 use crate::registrar::bindings;
 
-/// A failover re-INVITE has been sent four times by then.
+/// How long to wait for a response to the failover re-INVITE, which has been sent four times by then.
 const REINVITE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Registrations are polled, because any node may commit them.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -30,9 +31,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const OTHER_PHONE_AFTER: Duration = Duration::from_millis(LEG_RECOVERY_MS / 2);
 /// Lets a single-line phone process the BYE before the next INVITE.
 const REDIAL_PAUSE: Duration = Duration::from_millis(300);
-/// Marks the tokens of redials, so that they differ from those of any owner's epoch.
-const REDIAL_EPOCHS: u32 = 1 << 31;
-/// Queued requests in the old dialog. The SIP stack times out any that are dropped.
+/// A flag bit in the epoch of a redial's leg token, so that it cannot collide with the epoch of any owner.
+const REDIAL_EPOCH_FLAG: u32 = 1 << 31;
+/// Maximum queued requests from the old dialog. The SIP stack times out any that are dropped.
 const OLD_REQUESTS_MAX: usize = 8;
 
 #[derive(Clone, Default)]
@@ -83,7 +84,8 @@ pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
     });
 }
 
-/// True if no party responds. They may still be talking through a partitioned node, so their dialogs are kept.
+/// True if none of the call's parties responds. They may still be talking through a partitioned node, so their dialogs
+/// are kept.
 fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
     let legs = shared.with_call(leg, |_, call| Some(call.legs.clone()))?;
     let is_unreachable = legs.iter().filter(|row| row.is_live()).all(|row| {
@@ -158,7 +160,7 @@ struct Redial {
     legs: NodeLegs,
     leg: LegId,
     loss: DialogLoss,
-    /// The old dialog. It stays open, because the phone may hang up in it over a new connection.
+    /// The old dialog. It stays open, because the phone may still send a BYE for it over a new connection.
     dialog: Dialog,
     old: Option<Leg>,
     requests: mpsc::Receiver<SipEvent>,
@@ -191,7 +193,7 @@ impl Redial {
         call.owner == self.legs.shared.node
     }
 
-    /// `None` once the recovery is over.
+    /// Advances the recovery by one step. Returns `None` once it is over.
     async fn step(&mut self) -> Option<()> {
         let (call, Recovery { is_dialling, is_undelivered, .. }) = self.current()?;
         if let Some((target, step)) = self.last_attempt.take_if(|_| is_undelivered) {
@@ -207,7 +209,8 @@ impl Redial {
             // The hold is not committed yet.
             return Some(());
         };
-        // The deadline does not follow a leg that joins another call.
+        // The deadline is also checked here, because the call's timer no longer covers a leg that has joined another
+        // call.
         let is_overdue = self.legs.shared.state.read().meta.now > until;
         if is_overdue || !is_dialling && self.next == RedialStep::GiveUp {
             return self.end_leg(Cause::NO_RESPONSE);
@@ -298,7 +301,7 @@ impl Redial {
         // Each recovery has a commit of its own, so the log index makes the token unique.
         let retries = u64::try_from(self.dead_targets.len()).ok()?;
         let serial = (shared.state.read().meta.index + retries) * 2 + u64::from(replaces.is_some());
-        call.epoch = REDIAL_EPOCHS | u32::try_from(serial % u64::from(REDIAL_EPOCHS)).ok()?;
+        call.epoch = REDIAL_EPOCH_FLAG | u32::try_from(serial % u64::from(REDIAL_EPOCH_FLAG)).ok()?;
         let caller = call.from.extension.clone();
         let row = call.leg_mut(self.leg)?;
         (row.target, row.auto_answer) = (Some(target), false);

@@ -56,7 +56,7 @@ pub(super) enum ResumeError {
     Unusable(String),
 }
 
-fn unusable(reason: impl std::fmt::Display) -> ResumeError {
+fn unusable_error(reason: impl std::fmt::Display) -> ResumeError {
     ResumeError::Unusable(reason.to_string())
 }
 
@@ -199,10 +199,10 @@ impl NodeLegs {
         timing: ResumeTiming,
     ) -> Result<ResumedLeg, ResumeError> {
         let shared = &self.shared;
-        let row = call.leg(leg).ok_or_else(|| unusable("the call has no such leg"))?;
+        let row = call.leg(leg).ok_or_else(|| unusable_error("the call has no such leg"))?;
         let bytes = row.checkpoint.as_deref().unwrap_or_default();
         let decoded = Checkpoint::decode_with_srtp(bytes, &shared.vault);
-        let (mut checkpoint, srtp) = decoded.ok_or_else(|| unusable("no readable checkpoint"))?;
+        let (mut checkpoint, srtp) = decoded.ok_or_else(|| unusable_error("no readable checkpoint"))?;
         let local_address = self.resumed_address(call, &checkpoint);
         let is_failing = |address: IpAddr| match timing {
             ResumeTiming::BeforeFailureOf(node) => shared.state.read().holder(address) == Some(node),
@@ -303,7 +303,7 @@ impl NodeLegs {
         let (shared, epoch) = (&self.shared, stored.epoch);
         let Some(row) = call.leg(leg) else {
             self.discard(leg);
-            return Err(unusable("the call has no such leg"));
+            return Err(unusable_error("the call has no such leg"));
         };
         let endpoint = shared.endpoint().ok_or(ResumeError::Occupied)?;
         let sink = leg_events::sink(shared, leg);
@@ -313,7 +313,7 @@ impl NodeLegs {
         };
         let sip = sip.map_err(|reason| {
             self.discard(leg);
-            unusable(reason)
+            unusable_error(reason)
         })?;
         carrier::configure_leg(shared, State::trunk_of(call, row).as_ref(), &sip);
         let event = shared.legs.with_entry(leg, |entry| {
@@ -334,8 +334,8 @@ impl NodeLegs {
         Ok(())
     }
 
-    /// Rebuilds a leg's far end from its row and checkpoint. A missing ACK matters only for an unauthenticated caller:
-    /// the 200 is resent, and the caller acknowledges it again.
+    /// Rebuilds a leg's far end from its row and checkpoint. An answered leg counts as confirmed, except for an
+    /// unauthenticated caller, who must first acknowledge the resent 200.
     fn far_end(&self, call: &CallRow, row: &LegRow, checkpoint: &Checkpoint) -> FarEnd {
         let host = checkpoint.flow().remote.ip();
         let is_stored_invite = matches!(checkpoint, Checkpoint::Invite(_));
@@ -362,7 +362,7 @@ impl NodeLegs {
         (local_sdp, remote_sdp): &SdpPair,
         may_retry: bool,
     ) -> Result<MediaSession, ResumeError> {
-        let local_sdp = local_sdp.as_deref().ok_or_else(|| unusable("no local SDP"))?;
+        let local_sdp = local_sdp.as_deref().ok_or_else(|| unusable_error("no local SDP"))?;
         let role = match signalling {
             Signalling::Invite(..) => Role::Uas,
             Signalling::Dialog(dialog) => dialog.role,
@@ -374,7 +374,7 @@ impl NodeLegs {
                 debug!(%leg, %reason, "cannot bind the leg's RTP ports yet");
                 ResumeError::Occupied
             }
-            SessionError::Open(_) | SessionError::Negotiate(_) => unusable(reason),
+            SessionError::Open(_) | SessionError::Negotiate(_) => unusable_error(reason),
         })
     }
 
@@ -386,7 +386,8 @@ impl NodeLegs {
         let age_ms = now.since(row.connected_at().unwrap_or_default());
         let recent = age_ms < ANSWER_RETRANSMIT_MS;
         let lacks_ack = call.leg_awaiting_ack() == Some(leg);
-        // ACKs are not committed, but the old owner would have ended the leg by now, given a quorum.
+        // ACKs are not committed to the log, but one can be assumed by now: without it the old owner would have ended
+        // the leg, unless it had no quorum.
         let was_acked = age_ms >= ACK_ASSUMED_MS && !lacks_ack && !shared.rtp_timeouts.is_after_outage(Instant::now());
         let prepared = shared.legs.with_entry(leg, |entry| {
             let stored_invite = entry.stored_invite.as_ref();
@@ -416,7 +417,8 @@ impl NodeLegs {
             (false, _, _) => sip.restore_acknowledged(),
             (true, None, _) => Ok(()),
             (true, Some(answer), None) if recent && skips_ack => sip.answer_once(answer),
-            // The full 64 · T1 applies: the fault behind the failover may still cut the caller off.
+            // Retransmit for the full 64 · T1, because the fault that caused the failover may still make the caller
+            // unreachable.
             (true, Some(answer), None) if recent => sip.answer(answer),
             (true, Some(_), Some((rebuilt, _))) if is_first_answer => sip.answer(rebuilt.clone()),
             // A caller who has received the first answer ignores this one. Either way there is a
@@ -426,7 +428,7 @@ impl NodeLegs {
         };
         log_leg_error(leg, restored);
         if far_end.may_be_spoofed() {
-            // For later re-INVITEs; a running timer is unaffected.
+            // This affects only later re-INVITEs, not a timer that is already running.
             sip.shorten_ack_timeout();
         }
         if is_first_answer || row.is_recovering() && recovery::begin(shared, leg, DialogLoss::Unreachable).is_some() {
@@ -531,9 +533,9 @@ fn unpack_checkpoint(
     Ok(match checkpoint {
         Checkpoint::Invite(mut stored_invite) => {
             let invite = RestoredInvite::parse(&stored_invite.raw, stored_invite.flow);
-            let invite = invite.ok_or_else(|| unusable("the stored request is not an INVITE"))?;
+            let invite = invite.ok_or_else(|| unusable_error("the stored request is not an INVITE"))?;
             let (remote_sdp, token) = (invite.sdp(), stored_invite.token(leg));
-            entry.offer = Offer::parse(remote_sdp.as_deref()).map_err(unusable)?;
+            entry.offer = Offer::parse(remote_sdp.as_deref()).map_err(unusable_error)?;
             entry.answer = stored_invite.answer.take();
             entry.stored_invite = Some(stored_invite);
             (Signalling::Invite(Box::new(invite), token), (entry.answer.clone(), remote_sdp))

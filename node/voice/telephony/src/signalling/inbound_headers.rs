@@ -32,9 +32,9 @@ struct Hop {
 
 /// The variables that these headers set.
 pub fn parse_variables(headers: &Headers, plan: &Numbering) -> Variables {
-    let mut hops = diversions(headers);
+    let mut hops = parse_diversion(headers);
     if hops.is_empty() {
-        hops = history(headers);
+        hops = parse_history_info(headers);
     }
     let (result, attestation) = verification(headers);
     let variables = [
@@ -58,8 +58,8 @@ impl Hop {
     }
 }
 
-/// Oldest first; the header lists the latest first.
-fn diversions(headers: &Headers) -> Vec<Hop> {
+/// Parses the Diversion header into hops, oldest first. The header itself lists the latest first.
+fn parse_diversion(headers: &Headers) -> Vec<Hop> {
     let entries = headers.list(&HeaderName::Diversion).into_iter().rev();
     let hop = |from: NameAddr| Hop {
         reason: reason(&parameter(&from.params, "reason").unwrap_or_default()),
@@ -69,9 +69,9 @@ fn diversions(headers: &Headers) -> Vec<Hop> {
     entries.filter_map(NameAddr::parse).map(hop).collect()
 }
 
-/// A diversion is marked by `cause` on its target (RFC 4458), or by an escaped Reason header on its
-/// source (RFC 4244). Other entries record ordinary routing.
-fn history(headers: &Headers) -> Vec<Hop> {
+/// Parses the diversions in History-Info. A diversion is marked by a `cause` parameter on its target (RFC 4458), or by
+/// an escaped Reason header on its source (RFC 4244). Other entries record ordinary routing, and are skipped.
+fn parse_history_info(headers: &Headers) -> Vec<Hop> {
     let entries: Vec<NameAddr> =
         headers.list(&HeaderName::HistoryInfo).into_iter().filter_map(NameAddr::parse).collect();
     let mentions_history = |text: &str| text.to_ascii_lowercase().contains("history");
@@ -98,7 +98,7 @@ fn reason(name_or_cause: &str) -> &'static str {
     known.map_or("unknown", |(name, _)| name)
 }
 
-/// The result and the attestation level. Display names are ignored, because callers choose them.
+/// The STIR/SHAKEN verification result and attestation level. Display names are ignored, because callers choose them.
 fn verification(headers: &Headers) -> (Option<&'static str>, Option<String>) {
     let header = |name: &str| headers.get(&HeaderName::from_text(name)).map(|value| value.trim().to_ascii_lowercase());
     let asserted = headers.list(&HeaderName::PAssertedIdentity).into_iter().filter_map(NameAddr::parse);

@@ -1,4 +1,5 @@
-//! A session between a caller and a voice bot. It reports data and its result; `apply` routes the call.
+//! A session between a caller and a voice bot. The session only reports the bot's variables and its result; the state
+//! machine routes the call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,12 +22,13 @@ use crate::audio::playback::leg_key;
 use crate::legs::report_event;
 use crate::{Shared, limits};
 
-/// Connects a leg to the bot of the step with this prompt number.
+/// Connects a leg to the bot of the current IVR step, which `prompt` identifies.
 pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
     let task = Session::attach(shared, leg, prompt).map(|session| runtime(shared).spawn(session.run()));
     let reporter = Arc::clone(shared);
     runtime(shared).spawn(async move {
-        // Neither a removed bot nor a panic may strand the caller.
+        // Report a failure if the bot was removed from the site or the session panicked, so that the caller is not left
+        // stranded.
         if let Some(task) = task
             && task.await.is_ok()
         {
@@ -48,11 +50,11 @@ pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, digit: DtmfDigit) {
     shared.legs.with_entry(leg, |entry| entry.bot.as_ref()?.try_send(digit).ok());
 }
 
-pub(super) fn no_first_audio() -> Failure {
+pub(super) fn first_audio_timeout_failure() -> Failure {
     (BotFailure::Timeout, "no audio within `first_audio_s`".to_owned())
 }
 
-pub(super) fn closed_without_audio() -> Failure {
+pub(super) fn closed_without_audio_failure() -> Failure {
     (BotFailure::Disconnected, "closed the connection before sending any audio".to_owned())
 }
 
@@ -81,7 +83,7 @@ struct Session {
     is_drained: bool,
     started: Instant,
     played_at: Instant,
-    /// Advances while the caller speaks, which stops the `first_audio_s` timer.
+    /// The start of the `first_audio_s` timer. It moves forward while the caller speaks, which pauses the timer.
     awaited_since: Instant,
     /// The caller has spoken since the last check.
     has_speech: bool,
@@ -145,7 +147,7 @@ impl Session {
             Err(failure) => Some(failure),
         };
         if let Some((kind, reason)) = failure {
-            // These two may be caused by the caller.
+            // Idle and maximum-duration timeouts may be caused by the caller, so they raise no alarm.
             if !matches!(kind, BotFailure::Idle | BotFailure::MaxDuration) {
                 self.stream.raise_alarm(&reason);
             }
@@ -166,7 +168,7 @@ impl Session {
     }
 
     async fn run_session(&mut self, connection: &mut Connection) -> Result<(), Failure> {
-        // Audio from before the connection would leave the bot lagging.
+        // Discard the audio captured before the connection opened, or the bot would lag behind the caller.
         while self.outputs.try_recv().is_ok() {}
         let mut checks = tokio::time::interval(limits::STREAM_CHECK_INTERVAL);
         let mut frames = 0;
@@ -175,7 +177,7 @@ impl Session {
                 message = connection.receive() => {
                     let Some(message) = message? else {
                         if !self.is_active && self.data.is_empty() && !self.is_detached() {
-                            return Err(closed_without_audio());
+                            return Err(closed_without_audio_failure());
                         }
                         self.finish(BotStatus::Completed);
                         break;
@@ -202,7 +204,7 @@ impl Session {
                 _ = checks.tick() => {
                     self.report_data();
                     self.check_timeouts()?;
-                    // A simple bot may sleep while its audio plays.
+                    // Ping only while nothing is playing, because a simple bot may sleep while its audio plays.
                     if self.playout.is_empty() {
                         connection.keep_alive().await?;
                     }
@@ -263,7 +265,7 @@ impl Session {
     fn finish(&mut self, result: BotStatus) {
         if self.result.is_none() {
             self.result = Some(result);
-            // The caller may hang up during the bot's final audio.
+            // Report the variables now, since the caller may hang up during the bot's final audio.
             self.report_data();
             self.playout.push(Input::Drain, Instant::now());
         }
@@ -281,7 +283,7 @@ impl Session {
         let is_overdue = exceeds(self.awaited_since, spec.first_audio_ms)
             || exceeds(self.started, spec.first_audio_ms * limits::BOT_SPEECH_FACTOR);
         if !self.is_active && is_overdue {
-            return Err(no_first_audio());
+            return Err(first_audio_timeout_failure());
         }
         let (kind, reason) = if exceeds(self.played_at, spec.idle_ms) {
             (BotFailure::Idle, "no audio for `idle_s`")

@@ -1,4 +1,5 @@
-//! The leader probes bots whose circuit breakers are open, using sessions without a caller.
+//! Health probes for voice bots whose circuit breakers are open. The leader opens a test session, with no caller
+//! attached, to see whether the bot has recovered.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,16 +23,16 @@ use crate::Shared;
 /// One frame of µ-law silence.
 const SILENCE: [u8; 160] = [0xFF; 160];
 const FRAME: Duration = Duration::from_millis(20);
-/// How long a bot without `first_audio_s` has to keep the session open.
+/// The minimum duration of a probe. A bot without `first_audio_s` passes if it keeps the session open this long.
 const MIN_SESSION_MS: u64 = 2_000;
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs a prober for each open breaker, and clears this node's alarm when it closes.
+/// Runs a prober for each open breaker, and clears this node's alarm for a bot when its breaker closes.
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut changes, mut tasks) = (wakes.cluster(), JoinSet::new());
     let mut probers = BTreeMap::<TenantKey<String>, (u32, AbortHandle)>::new();
     loop {
-        let open = open_bots(&shared);
+        let open = bots_with_open_breakers(&shared);
         probers.retain(|bot, (trials, prober)| {
             if !open.contains_key(bot) {
                 clear_alarm(&shared, &format!("bot:{}", bot.1));
@@ -57,8 +58,8 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-/// The bots whose breakers are open or half-open, with their failed trial calls.
-fn open_bots(shared: &Shared) -> BTreeMap<TenantKey<String>, u32> {
+/// The bots whose breakers are open or half-open, each with its number of failed trial calls.
+fn bots_with_open_breakers(shared: &Shared) -> BTreeMap<TenantKey<String>, u32> {
     let state = shared.state.read();
     let rows = state.breakers.values();
     rows.filter_map(|row| match &row.provider {
@@ -119,7 +120,7 @@ async fn probe(stream: &Stream, needs_audio: bool) -> Result<(), Failure> {
     let until = Instant::now() + Duration::from_millis(stream.spec.first_audio_ms.max(MIN_SESSION_MS));
     let result = wait_for_response(&mut connection, until).await;
     connection.close(false, None);
-    (result? || !needs_audio).then_some(()).ok_or_else(bot::no_first_audio)
+    (result? || !needs_audio).then_some(()).ok_or_else(bot::first_audio_timeout_failure)
 }
 
 /// Streams silence until the bot sends audio, data or a handover.
@@ -128,7 +129,7 @@ async fn wait_for_response(connection: &mut Connection, until: Instant) -> Resul
     while Instant::now() < until {
         tokio::select! {
             message = connection.receive() => {
-                let message = message?.ok_or_else(bot::closed_without_audio)?;
+                let message = message?.ok_or_else(bot::closed_without_audio_failure)?;
                 let request = protocol::parse(&message).map_err(|reason| (BotFailure::InvalidMessage, reason))?;
                 if matches!(request, Request::Media(_) | Request::Data(_) | Request::Handover(_)) {
                     return Ok(true);

@@ -62,7 +62,8 @@ impl Fixture {
         fixture
     }
 
-    /// Unpacks a fixture of level 2 or later at the time when it was recorded, so that nothing in it has expired.
+    /// Unpacks a fixture of level 2 or later, and sets the clock to the time at which it was recorded, so that nothing
+    /// in it has expired.
     pub fn resume(format: &str) -> Self {
         let mut fixture = Self::unpack(format);
         fixture.set_clock(&fixture.read("stopped-at"));
@@ -158,7 +159,7 @@ impl Fixture {
         file
     }
 
-    /// Every value that the released version returned is returned again.
+    /// Asserts that the API still returns every value that the released version returned.
     pub fn assert_responses(&self, api: &Api) {
         // A restore pauses campaigns and callbacks, and raises an alarm.
         let resumed = api.post("/v1/restore-holds/all/resume", &Value::Null);
@@ -180,7 +181,7 @@ impl Fixture {
         assert!(found.is_empty(), "{found:#?}");
     }
 
-    /// The stored passwords, audio files and site versions work, and the site file is still accepted.
+    /// Asserts that the stored passwords, audio files and site versions work, and that the site file is still accepted.
     pub fn assert_usable(&self, home: &str) {
         // 2001 was imported, and is not in the site file.
         let [phone, _] = ["1002", "2001"].map(registered);
@@ -194,7 +195,7 @@ impl Fixture {
         registered("1001");
     }
 
-    /// The calls that were in progress during this backup end with a CDR each.
+    /// Restores a backup, and asserts that each call that was in progress when it was taken gets a CDR.
     pub fn assert_calls_get_cdrs(&self, backup: &str) {
         self.restore(backup);
         let node = self.start("restored");
@@ -276,7 +277,7 @@ fn collect_differences(path: &str, old: &Value, new: &Value, found: &mut Vec<Str
 }
 
 #[test]
-fn added_fields_pass_and_lost_values_fail() {
+fn comparison_accepts_added_fields_and_reports_lost_values() {
     let old = json!({ "a": [1, 2], "b": null, "c": { "d": "x" } });
     let mut found = Vec::new();
     collect_differences("", &old, &json!({ "a": [1], "c": { "d": "x", "e": 1 } }), &mut found);

@@ -111,7 +111,7 @@ fn visitor_and_agent_chat_across_a_node_failure() {
     });
     assert_eq!(json!([row["customer"], row["outcome"], row["note"]]), json!([customer, "order", "Sent the terms"]));
     assert_eq!(get(&cluster, "/v1/cases")["cases"][0]["id"], row["case"]);
-    transfer(&cluster, &mut agent);
+    transfer_chat(&cluster, &mut agent);
 }
 
 fn reply_from_a_reloaded_draft(agent: &mut Browser) {
@@ -146,7 +146,7 @@ fn wrap_up(agent: &mut Browser) {
     agent.click("#thread-close");
 }
 
-fn transfer(cluster: &Cluster, agent: &mut Browser) {
+fn transfer_chat(cluster: &Cluster, agent: &mut Browser) {
     sign_in(cluster, "a2");
     let mut visitor = Visitor::new(cluster.api(2).base(), 1);
     visitor.send_message("My invoice is wrong");

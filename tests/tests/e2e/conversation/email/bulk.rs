@@ -1,4 +1,5 @@
-//! A campaign through a relay with its own login, a quota and rewritten Message-IDs.
+//! An e-mail campaign sent through an SMTP relay that has its own credentials, enforces a sending quota and rewrites
+//! Message-IDs.
 
 use strowger_tests::poll::DEADLINE;
 
@@ -15,8 +16,8 @@ fn campaign_survives_a_quota_and_suppresses_bounces_and_unsubscribes() {
     std::fs::write(cluster.site_dir().join("relay.secret"), "relay-key").expect("writable");
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}{RELAY}"));
     quota_pauses_the_campaign(&cluster, &provider);
-    rewritten_ids_are_matched(&cluster, &provider);
-    tokens_unsubscribe_their_recipient(&cluster, &provider);
+    bounces_and_replies_match_rewritten_message_ids(&cluster, &provider);
+    unsubscribe_tokens_suppress_their_recipient(&cluster, &provider);
 }
 
 fn is_suppressed(cluster: &Cluster, name: &str) -> bool {
@@ -44,7 +45,7 @@ fn quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     expect_message(cluster, "email", "deferred", "queued");
 }
 
-fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
+fn bounces_and_replies_match_rewritten_message_ids(cluster: &Cluster, provider: &Provider) {
     let sent = |name: &str, key: &str| field(&provider.expect_sent(&format!("Hello {name}")), key).to_owned();
     for (name, status, returned) in [
         ("a", "5.1.1", format!("Message-ID: <{}@relay.example>\n", sent("a", "queue_id"))),
@@ -65,7 +66,7 @@ fn rewritten_ids_are_matched(cluster: &Cluster, provider: &Provider) {
     assert_eq!(expect_received(cluster, "interested")["seq"], 2);
 }
 
-fn tokens_unsubscribe_their_recipient(cluster: &Cluster, provider: &Provider) {
+fn unsubscribe_tokens_suppress_their_recipient(cluster: &Cluster, provider: &Provider) {
     let target = |text: &str, prefix: &str| {
         let sent = provider.expect_sent(text);
         assert_eq!(sent["list-unsubscribe-post"], "List-Unsubscribe=One-Click");

@@ -1,5 +1,5 @@
-//! A three-day complaint, handled in Chromium. Each night is simulated by a restart with a later clock, because
-//! conversation timers ignore clock steps in a running cluster.
+//! An e-mail complaint that agents handle over three days, in Chromium. Each new day is simulated by restarting the
+//! cluster with a later clock, because conversation timers ignore clock steps in a running cluster.
 
 use std::path::Path;
 use std::sync::LazyLock;
@@ -56,7 +56,7 @@ const NUMBER: &str = "+493023125100";
 const SUBJECT: &str = "Washing machine arrived with a cracked door";
 const DRAFT: &str = "Dear Ms Meyer, good news:";
 const PROMISE: &str = " we will fit a new door on Friday, free of charge.";
-/// Draws a JPEG, and returns it in Base64.
+/// A browser script that draws a JPEG and returns it in Base64.
 const PHOTO: &str = "{
     const canvas = Object.assign(document.createElement('canvas'), { width: 900, height: 600 });
     const pen = canvas.getContext('2d');
@@ -67,7 +67,8 @@ const PHOTO: &str = "{
     canvas.toDataURL('image/jpeg').split(',')[1] }";
 const DAY_S: u64 = 86_400;
 
-/// 10:00 on the next day that leaves three days in its month, so that one statement covers them.
+/// The start of the scenario: 10:00 on the next day for which all three days fall in the same month, so that a single
+/// monthly statement covers them.
 static FIRST_DAY: LazyLock<UtcTime> = LazyLock::new(|| {
     let today = UtcTime { secs: UtcTime::now().secs / DAY_S * DAY_S + 10 * 3_600 };
     let mut days = (1..=3).map(|n| today.plus(n * DAY_S));
@@ -99,7 +100,7 @@ fn three_day_complaint_is_one_conversation() {
     let mut li = sign_in(&cluster, &chromium, "li");
     receive_supplier_reply(&provider, &mut li);
     reply_across_a_node_kill(&mut cluster, &provider, &mut li);
-    bounce(&provider, &mut li);
+    handle_bounce(&provider, &mut li);
     sign_out(li, "#owned-pending");
 
     start_day(&mut cluster, 3, &[2, 3]);
@@ -119,7 +120,8 @@ fn start_day(cluster: &mut Cluster, day: u64, running: &[u64]) {
     println!("day {day}");
 }
 
-/// Each shift has a new browser profile, so only the cluster carries anything over.
+/// Signs an agent in with a fresh browser profile, so any state that survives between shifts must come from the
+/// cluster.
 fn sign_in(cluster: &Cluster, chromium: &Path, agent: &str) -> Browser {
     let (code, token, error) = cluster.command(&["token", "create", "--role", "agent", "--agent", agent]);
     assert_eq!(code, 0, "{error}");
@@ -153,7 +155,7 @@ fn await_in_view(page: &mut Browser, selector: &str) {
     eventually(DEADLINE, &format!("{selector} is in view"), || (page.eval(&script) == true).then_some(()));
 }
 
-/// Builds a reply to a sent e-mail, above the quoted original.
+/// Builds a reply to a sent e-mail, with `text` above the quoted original.
 fn reply_to(from: &str, parent: &Value, text: &str) -> String {
     format!(
         "From: {from}\nTo: support@example.com\nSubject: Re: {SUBJECT}\nMessage-ID: <{}@example.org>\n\
@@ -255,7 +257,7 @@ fn reply_across_a_node_kill(cluster: &mut Cluster, provider: &Provider, li: &mut
     }
 }
 
-fn bounce(provider: &Provider, li: &mut Browser) {
+fn handle_bounce(provider: &Provider, li: &mut Browser) {
     provider.deliver(format!(
         "From: MAILER-DAEMON\nContent-Type: multipart/report; report-type=delivery-status; boundary=b\n\n\
          --b\n\nSorry\n--b\nContent-Type: message/delivery-status\n\nReporting-MTA: dns; example.org\n\n\

@@ -1,4 +1,5 @@
-//! Broken, oversized and 8-bit mail, from the mailbox to the API. `strowger-channels` tests the parser itself.
+//! Follows malformed, oversized and 8-bit mail from the IMAP mailbox to the API. The parser itself is tested in
+//! `strowger-channels`.
 
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
@@ -11,7 +12,7 @@ fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
     (field(file, "name").to_owned(), bytes.expect("stored"))
 }
 
-pub fn broken_mail_blocks_nothing(cluster: &Cluster, provider: &Provider) {
+pub fn malformed_mail_does_not_block_later_mail(cluster: &Cluster, provider: &Provider) {
     provider.deliver("not an e-mail");
     provider.deliver(mail("a", "", "huge") + &format!("{:76}\n", "").repeat(500_000));
     let huge = expect_received(cluster, "huge");

@@ -1,4 +1,4 @@
-//! HTTP gateways: Kannel, the Twilio preset, and a JSON template.
+//! SMS through HTTP gateways: Kannel, the Twilio preset, and a generic gateway configured with a JSON template.
 
 use std::net::TcpStream;
 use std::process::Command;
@@ -40,7 +40,7 @@ fn gateways_send_receive_and_report_delivery() {
     super::twilio::media_become_attachments(&cluster, &smsc);
     check_json_template(&cluster, &smsc);
     errors_are_scoped_to_message_or_account(&cluster, &smsc);
-    super::twilio::campaign_sms_expires_when_its_hours_end(&cluster, &smsc);
+    super::twilio::campaign_sms_expires_at_end_of_campaign_hours(&cluster, &smsc);
     super::twilio::failure_receipt_pauses_the_account(&cluster, &smsc);
 }
 

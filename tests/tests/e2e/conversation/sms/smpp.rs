@@ -26,11 +26,11 @@ fn sms_is_exchanged_billed_and_survives_failover() {
     ]);
     conversation_is_reported_and_billed(&cluster, &smsc);
     receipts_match_every_part_in_every_id_format(&cluster, &smsc);
-    stop_blocks_sms_until_the_customer_writes(&cluster, &smsc);
-    flow_texts_the_caller_once(&cluster, &smsc);
+    stop_keyword_blocks_sms_until_next_inbound_message(&cluster, &smsc);
+    flow_sends_one_sms_to_the_caller(&cluster, &smsc);
     senders_are_normalised(&cluster, &smsc);
-    problems_are_listed(&cluster, &smsc);
-    campaign_texts_its_list(&cluster, &smsc);
+    failed_messages_are_listed_as_problems(&cluster, &smsc);
+    campaign_sends_sms_to_its_leads(&cluster, &smsc);
     lost_bind_is_reestablished(&cluster, &smsc);
 
     let number = "+8613800138012";
@@ -40,7 +40,8 @@ fn sms_is_exchanged_billed_and_survives_failover() {
     acknowledged_parts_survive_node_failure(&mut cluster, &smsc);
     smsc.script_responses(number, &json!([0]));
     eventually(DEADLINE, "sending resumes after failover", || {
-        // The retry is refused unless the node crashed during a probe and left the message's status unknown.
+        // If the node crashed while resending the message as a probe, its status is unknown and it needs a manual
+        // retry. Otherwise this command is refused.
         cluster.command(&["interaction", "retry", &id, "1"]);
         (smsc.submitted("to", number).len() > 1).then_some(())
     });
@@ -70,7 +71,7 @@ fn assert_each_part_arrives_once(cluster: &Cluster, smsc: &Smsc, number: &str) {
     assert!(parts[0]["validity_s"].as_u64() > Some(2 * 86_400));
 }
 
-fn campaign_texts_its_list(cluster: &Cluster, smsc: &Smsc) {
+fn campaign_sends_sms_to_its_leads(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915123456701";
     start_text_campaign(cluster, &["sms=main", "client=acme"], &format!("Mobile,Name\n{number},王伟\n"));
     let task = wait_for_task(cluster, number, |task| task["response"]["delivery"] == "delivered");
@@ -118,7 +119,7 @@ fn receipts_match_every_part_in_every_id_format(cluster: &Cluster, smsc: &Smsc) 
     }
 }
 
-fn stop_blocks_sms_until_the_customer_writes(cluster: &Cluster, smsc: &Smsc) {
+fn stop_keyword_blocks_sms_until_next_inbound_message(cluster: &Cluster, smsc: &Smsc) {
     let number = "+8613800138004";
     smsc.deliver("main", number, json!({ "text": " Stop! " }));
     expect_messages(cluster, number, "status", &["received"]);
@@ -130,7 +131,7 @@ fn stop_blocks_sms_until_the_customer_writes(cluster: &Cluster, smsc: &Smsc) {
     expect_messages(cluster, number, "status", &["received", "received", "delivered"]);
 }
 
-fn flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
+fn flow_sends_one_sms_to_the_caller(cluster: &Cluster, smsc: &Smsc) {
     let number = "+4915112345675";
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), number, "", 440);
     assert!(caller.call(cluster.service(0), "4001").ended(DEADLINE).is_some());
@@ -150,7 +151,7 @@ fn senders_are_normalised(cluster: &Cluster, smsc: &Smsc) {
     }
 }
 
-fn problems_are_listed(cluster: &Cluster, smsc: &Smsc) {
+fn failed_messages_are_listed_as_problems(cluster: &Cluster, smsc: &Smsc) {
     smsc.deliver("main", "+8613800138006", json!({ "hex": "00ff", "data_coding": 4 }));
     expect_messages(cluster, "+8613800138006", "status", &["set_aside"]);
     for (number, status, error) in [

@@ -1,5 +1,5 @@
-//! Twilio: opt-out signals, MMS, the validity period and errors in delivery receipts. `gateways` runs these on its
-//! cluster.
+//! Twilio: opt-out signals, MMS, the validity period and errors in delivery receipts. The test in `gateways` runs these
+//! scenarios on its own cluster.
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
@@ -64,7 +64,7 @@ pub(super) fn media_become_attachments(cluster: &Cluster, smsc: &Smsc) {
     assert_eq!(cluster.api(2).download(&path), Ok(b"picture".to_vec()));
 }
 
-pub(super) fn campaign_sms_expires_when_its_hours_end(cluster: &Cluster, smsc: &Smsc) {
+pub(super) fn campaign_sms_expires_at_end_of_campaign_hours(cluster: &Cluster, smsc: &Smsc) {
     start_text_campaign(cluster, &["sms=main", "client=acme"], "Mobile,Name\n+4915123456701,Li\n");
     assert_eq!(request_to(smsc, "+4915123456701")["ValidityPeriod"], "36000");
     let day = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(72);

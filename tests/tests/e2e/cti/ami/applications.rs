@@ -1,4 +1,5 @@
-//! What Java clients, queue panels and exporters rely on: MD5 login, status queries, per-queue actions and user events.
+//! AMI features that Java clients, queue panels and exporters rely on: MD5 login, status queries, per-queue actions and
+//! user events.
 
 use std::net::IpAddr;
 
@@ -19,8 +20,8 @@ fn queue_panels_and_exporters_are_supported() {
     let (mut panel, ami_token) = login_as(&api, host, &json!({"role": "supervisor", "name": "crm", "ami": true}));
     let (mut reader, plain_token) = login_as(&api, host, &json!({"role": "reader", "name": "board"}));
     let (mut zeta, _) = login_as(&api, host, &json!({"role": "supervisor", "client": "zeta"}));
-    md5_login(&api, host, &ami_token, &plain_token);
-    status_queries(&mut reader, &mut zeta);
+    check_md5_login(&api, host, &ami_token, &plain_token);
+    check_status_queries(&mut reader, &mut zeta);
 
     let mut remote = Client::login(cluster.service(1).ip(), cluster.token());
     panel.ok("UserEvent UserEvent=Pop Ticket=17");
@@ -30,17 +31,17 @@ fn queue_panels_and_exporters_are_supported() {
     zeta.fails("UserEvent UserEvent=Pop", "Permission denied");
     assert!(!format!("{:?}", zeta.log).contains("Pop"));
 
-    queue_actions(&phones, &mut panel);
-    rtcp_reports(&phones, &mut remote, &mut reader, &mut zeta);
+    check_queue_actions(&phones, &mut panel);
+    check_rtcp_events(&phones, &mut remote, &mut reader, &mut zeta);
     let log = String::from_utf8(api.download("/v1/queue-log").expect("permitted")).expect("text");
     let other: Vec<&str> =
         log.lines().filter(|line| line.contains("|other|")).filter_map(|line| line.split('|').nth(4)).collect();
     assert_eq!(other, ["ADDMEMBER"], "{log}");
-    auto_answer(&api, host, &phones, &ami_token);
+    check_auto_answer_permission(&api, host, &phones, &ami_token);
     assert!(cluster.panics().is_empty());
 }
 
-fn md5_login(api: &Api, host: IpAddr, token: &str, plain_token: &str) {
+fn check_md5_login(api: &Api, host: IpAddr, token: &str, plain_token: &str) {
     let answer_challenge = |user: &str, secret: &str| {
         let mut client = Client::connect(host);
         let challenge = client.ok("Challenge AuthType=MD5")["challenge"].clone();
@@ -59,7 +60,7 @@ fn md5_login(api: &Api, host: IpAddr, token: &str, plain_token: &str) {
     assert!(!listed.contains(token.split_once('.').expect("a secret").1));
 }
 
-fn status_queries(reader: &mut Client, zeta: &mut Client) {
+fn check_status_queries(reader: &mut Client, zeta: &mut Client) {
     assert!(reader.ok("Command Command=core\tshow\tversion")["output"].starts_with("Asterisk 22."));
     assert_eq!(reader.ok("CoreStatus")["corecurrentcalls"], "0");
     reader.fails("Command Command=reload", "Command output follows");
@@ -77,7 +78,7 @@ fn status_queries(reader: &mut Client, zeta: &mut Client) {
     assert_eq!(zeta.ok("Command Command=queue\tshow\tmain")["output"], "No such queue: main.");
 }
 
-fn queue_actions(phones: &Phones, panel: &mut Client) {
+fn check_queue_actions(phones: &Phones, panel: &mut Client) {
     const LOCAL: &str = "Local/1001@from-internal/n";
     let call = phones.carrier.call(phones.server, "4000");
     panel.event("QueueCallerJoin");
@@ -108,8 +109,9 @@ fn queue_actions(phones: &Phones, panel: &mut Client) {
     assert_eq!(Vec::from_iter(queues.iter().map(|queue| queue["loggedin"].as_str())), ["0", "1"]);
 }
 
-/// Reports reach other nodes, and are masked and scoped.
-fn rtcp_reports(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta: &mut Client) {
+/// RTCP events reach AMI clients on other nodes, mask the caller ID for readers, and are hidden from out-of-scope
+/// tokens.
+fn check_rtcp_events(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta: &mut Client) {
     let call = phones.carrier.call(phones.server, "4000");
     let report = remote.event("RTCPSent privilege=reporting channel=PJSIP/carrier");
     assert_eq!(report["report0cumulativelost"], "0");
@@ -120,11 +122,11 @@ fn rtcp_reports(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta:
     reader.event("QueueCallerAbandon");
 }
 
-fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain_token: &str) {
+fn check_auto_answer_permission(api: &Api, host: IpAddr, phones: &Phones, plain_token: &str) {
     let (_, granted) = login_as(api, host, &json!({"role": "supervisor", "auto_answer": true}));
     let (_, scoped) = login_as(api, host, &json!({"role": "supervisor", "client": "acme", "auto_answer": true}));
     let call = phones.desks[0].call(phones.server, "1002");
-    phones.ringing("1002");
+    phones.wait_for_ringing("1002");
     let active_call = api.list("/v1/calls").expect("calls").pop().expect("a call");
     let answer = json!({"id": "a", "type": "call_leg", "call": active_call["id"], "leg": active_call["legs"][1]["id"], "action": "answer"});
     let dial = json!({"id": "d", "type": "call_dial", "extension": "1002", "to": "4000", "auto_answer": true});

@@ -1,4 +1,5 @@
-//! The same calls and actions on Asterisk and on Strowger. `fixtures/ami/trace.txt` is what both must report.
+//! Runs the same calls and AMI actions on Asterisk and on Strowger. Both must produce the event trace in
+//! `fixtures/ami/trace.txt`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -10,7 +11,7 @@ use strowger_tests::deb_package::DebPackage;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::{Client, LIBRARIES, Message};
-use super::{CALLER, Phones, dialplan, follower, headers, start};
+use super::{CALLER, Phones, dialplan, follower_address, headers, start};
 
 /// The events whose overall order is compared, with their headers.
 const ORDERED: [(&str, &str); 14] = [
@@ -34,7 +35,7 @@ const ORDERED: [(&str, &str); 14] = [
 fn ami_events_match_the_asterisk_trace() {
     let cluster = start();
     let phones = Phones::of(&cluster);
-    let mut client = Client::login(follower(&cluster), cluster.token());
+    let mut client = Client::login(follower_address(&cluster), cluster.token());
     let mut messages = check_trace("Strowger", &mut client, &phones);
     let log = eventually(DEADLINE, "REMOVEMEMBER is logged", || {
         Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1).filter(|log| log.contains("REMOVEMEMBER"))
@@ -60,9 +61,9 @@ fn ami_events_match_the_asterisk_trace() {
         "main|PJSIP/1001|REMOVEMEMBER|",
     ];
     assert_eq!(events.collect::<Vec<_>>(), expected, "{log}");
-    messages.extend(remaining_events(&mut client, &phones));
+    messages.extend(trigger_remaining_events(&mut client, &phones));
     headers::check_strowger(&messages);
-    dialplan::check_contexts(follower(&cluster), cluster.token(), &phones);
+    dialplan::check_contexts(follower_address(&cluster), cluster.token(), &phones);
     assert!(cluster.panics().is_empty());
 }
 
@@ -98,7 +99,7 @@ fn asterisk_sends_the_recorded_headers() {
     phones.register(SocketAddr::from(([127, 0, 0, 52], 5060)));
     let mut client = Client::login(phones.server.ip(), "secret");
     let mut messages = check_trace("Asterisk", &mut client, &phones);
-    messages.extend(remaining_events(&mut client, &phones));
+    messages.extend(trigger_remaining_events(&mut client, &phones));
     headers::check_asterisk(&messages);
 }
 
@@ -118,15 +119,15 @@ type Scenario = fn(&mut Client, &Phones);
 /// Runs every scenario, compares the result with `trace.txt`, and returns all messages received.
 fn check_trace(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
     let scenarios: [(&str, Scenario); 9] = [
-        ("inbound, redirected", inbound),
-        ("missed", missed),
-        ("outbound", outbound),
-        ("refused", refused),
-        ("originated", originated),
-        ("abandoned", abandoned),
-        ("queued", queued),
-        ("transferred", transferred),
-        ("pause", pause),
+        ("inbound, redirected", inbound_call),
+        ("missed", missed_call),
+        ("outbound", outbound_call),
+        ("refused", rejected_calls),
+        ("originated", originated_call),
+        ("abandoned", abandoned_queue_call),
+        ("queued", answered_queue_call),
+        ("transferred", transferred_queue_call),
+        ("pause", pause_and_remove_member),
     ];
     let (mut actual, mut log) = (String::new(), Vec::new());
     for (title, scenario) in scenarios {
@@ -149,7 +150,7 @@ fn await_hangups(client: &mut Client) {
 
 /// Triggers the events that the trace does not cover. Their order differs from Asterisk's, so only their headers are
 /// compared.
-fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
+fn trigger_remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     client.list("PJSIPShowEndpoints");
     client.list("ExtensionStateList");
     let call = phones.carrier.call(phones.server, "1001");
@@ -172,7 +173,7 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
     let call = phones.carrier.call(phones.server, "4000");
     assert!(call.answered(DEADLINE));
-    let offer = phones.ringing("1001");
+    let offer = phones.wait_for_ringing("1001");
     client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
     offer.reject(486);
     client.event("AgentRingNoAnswer");
@@ -182,7 +183,7 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     log
 }
 
-fn inbound(client: &mut Client, phones: &Phones) {
+fn inbound_call(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "1001");
     let channel = phones.answer(client, "1001")["channel"].clone();
     client.ok(&format!("Setvar Channel={channel} Variable=TICKET Value=crm-工单"));
@@ -202,33 +203,33 @@ fn inbound(client: &mut Client, phones: &Phones) {
     call.hang_up();
 }
 
-fn missed(client: &mut Client, phones: &Phones) {
+fn missed_call(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "1002");
-    phones.ringing("1002");
+    phones.wait_for_ringing("1002");
     client.event("DialState");
     call.hang_up();
 }
 
-fn outbound(client: &mut Client, phones: &Phones) {
+fn outbound_call(client: &mut Client, phones: &Phones) {
     let call = phones.desks[0].call(phones.server, "0305550");
     phones.answer(client, "carrier");
     assert!(call.answered(DEADLINE));
     call.hang_up();
 }
 
-fn refused(client: &mut Client, phones: &Phones) {
+fn rejected_calls(client: &mut Client, phones: &Phones) {
     for status in [486, 480, 503] {
         let call = phones.carrier.call(phones.server, "1002");
-        let ringing = phones.ringing("1002");
+        let ringing = phones.wait_for_ringing("1002");
         client.event("DialState");
         ringing.reject(status);
         assert!(call.ended(DEADLINE).is_some());
     }
 }
 
-fn originated(client: &mut Client, phones: &Phones) {
+fn originated_call(client: &mut Client, phones: &Phones) {
     client.send("Originate Channel=PJSIP/1001 Exten=0305550 Context=from-internal Priority=1 CallerID=1001 Async=true Account=lead-17 Variable=LEAD=crm-7|x");
-    let agent_leg = phones.ringing("1001");
+    let agent_leg = phones.wait_for_ringing("1001");
     client.event("Newstate channelstate=5");
     agent_leg.answer();
     client.response();
@@ -238,7 +239,7 @@ fn originated(client: &mut Client, phones: &Phones) {
     client.fails("Hangup Channel=PJSIP/none", "No such channel");
 }
 
-fn abandoned(client: &mut Client, phones: &Phones) {
+fn abandoned_queue_call(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "4000");
     let joined = client.event("QueueCallerJoin");
     let status = client.list("QueueStatus Queue=main");
@@ -249,7 +250,7 @@ fn abandoned(client: &mut Client, phones: &Phones) {
     client.event("QueueCallerLeave");
 }
 
-fn queued(client: &mut Client, phones: &Phones) {
+fn answered_queue_call(client: &mut Client, phones: &Phones) {
     client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
     client.fails("QueueAdd Queue=main Interface=PJSIP/1001", "Already there");
     let call = phones.carrier.call(phones.server, "4000");
@@ -259,7 +260,7 @@ fn queued(client: &mut Client, phones: &Phones) {
     client.event("AgentComplete");
 }
 
-fn transferred(client: &mut Client, phones: &Phones) {
+fn transferred_queue_call(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "4000");
     assert!(call.answered(DEADLINE));
     let agent = phones.answer(client, "1001")["destchannel"].clone();
@@ -268,7 +269,7 @@ fn transferred(client: &mut Client, phones: &Phones) {
     call.hang_up();
 }
 
-fn pause(client: &mut Client, _: &Phones) {
+fn pause_and_remove_member(client: &mut Client, _: &Phones) {
     client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
     let summary = client.list("QueueSummary Queue=main").remove(0);
     assert_eq!(["loggedin", "available", "callers"].map(|name| header(&summary, name)), ["1", "0", "0"]);
@@ -332,7 +333,8 @@ fn lifecycle_step(message: &Message) -> Option<String> {
     }
 }
 
-/// Asterisk repeats these, and sends them in no fixed order.
+/// Summarises an event that Asterisk may repeat and sends in no fixed order, so that such events can be compared as a
+/// set.
 fn unordered_detail(message: &Message) -> Option<String> {
     let [event, variable, value, caller_id, connected_line] =
         ["event", "variable", "value", "calleridnum", "connectedlinenum"].map(|name| header(message, name));

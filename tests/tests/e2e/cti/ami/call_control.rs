@@ -20,15 +20,15 @@ fn connectors_place_and_control_calls() {
     let api = cluster.api(cluster.holder(phones.server));
     let (mut crm, token) = login_as(&api, phones.server.ip(), &json!({"role": "supervisor", "name": "crm"}));
     let api = api.with_token(&token);
-    hints_and_spying(&cluster, &phones, &mut crm);
+    check_originate_and_chanspy(&cluster, &phones, &mut crm);
     wait_for_idle(&api, &mut crm);
-    customer_first_and_redirect(&phones, &mut crm);
+    check_customer_first_originate_and_redirect(&phones, &mut crm);
     wait_for_idle(&api, &mut crm);
-    rest_call_control(&cluster, &phones, &api);
+    check_rest_call_control(&cluster, &phones, &api);
     wait_for_idle(&api, &mut crm);
     crm.send("Originate Channel=PJSIP/1001 Exten=4000");
     crm.send("Logoff");
-    phones.ringing("1001").answer();
+    phones.wait_for_ringing("1001").answer();
     assert_eq!([(); 2].map(|()| crm.response()["response"].clone()), ["Success", "Goodbye"]);
     assert!(cluster.panics().is_empty());
 }
@@ -43,12 +43,12 @@ fn wait_for_digits(call: &Call, digits: &str) {
     eventually(DEADLINE, digits, || (call.audio().counts().digits == digits).then_some(()));
 }
 
-fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
+fn check_originate_and_chanspy(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     let originate = "Originate Channel=PJSIP/1001 Application=Dial Data=PJSIP/030123456@carrier,30 Async=true \
         ChannelId=crm-1 Account=lead-17 CallerID=<+15550100> Variable=caller=1002,DEADLINE(absolute)=600,broken \
         Variable=PJSIP_HEADER(add,Call-Info)=<sip:x>;answer-after=0";
     crm.ok(originate);
-    let agent = phones.ringing("1001");
+    let agent = phones.wait_for_ringing("1001");
     assert_eq!(agent.peer_message().header("Call-Info"), None);
     crm.event("Newchannel uniqueid=crm-1 accountcode=lead-17");
     crm.fails(originate, "ChannelId");
@@ -91,20 +91,20 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     assert!(spy.ended(DEADLINE).is_some());
 }
 
-fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
+fn check_customer_first_originate_and_redirect(phones: &Phones, crm: &mut Client) {
     crm.ok("Originate Channel=PJSIP/030123456@carrier Exten=1001 Async=true");
-    phones.ringing("carrier").reject(486);
+    phones.wait_for_ringing("carrier").reject(486);
     crm.event("OriginateResponse response=Failure reason=5");
     crm.ok(&format!(
         "Originate Channel=Local/030123456@from-internal Application=Queue Data=main Async=true CallerID={DID}"
     ));
-    let customer = phones.ringing("carrier");
+    let customer = phones.wait_for_ringing("carrier");
     assert_eq!(customer.peer_message().user("From"), DID);
     customer.answer();
     let channel = crm.event("OriginateResponse response=Success channel=PJSIP/carrier")["channel"].clone();
     crm.event("QueueCallerJoin");
     crm.ok(&format!("Redirect Channel={channel} Exten=1001"));
-    let first = phones.ringing("1001");
+    let first = phones.wait_for_ringing("1001");
     crm.ok(&format!("Redirect Channel={channel} Exten=1002"));
     assert!(first.ended(DEADLINE).is_some());
     phones.answer(crm, "1002");
@@ -112,7 +112,7 @@ fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
     customer.hang_up();
 }
 
-fn rest_call_control(cluster: &Cluster, phones: &Phones, api: &Api) {
+fn check_rest_call_control(cluster: &Cluster, phones: &Phones, api: &Api) {
     let post = |path: &str, body: Value, status| {
         let response = api.post(&format!("/v1/calls{path}"), &body).expect("a response");
         assert_eq!(response.status, status, "{path}: {}", response.json);
@@ -123,10 +123,10 @@ fn rest_call_control(cluster: &Cluster, phones: &Phones, api: &Api) {
     post("", dial("+15550100"), 400);
     let created = post("", dial(DID), 200);
     let id = created["call"].as_str().expect("an id");
-    let customer = phones.ringing("carrier");
+    let customer = phones.wait_for_ringing("carrier");
     assert_eq!(customer.peer_message().user("From"), DID);
     customer.answer();
-    let agent = phones.ringing("1001");
+    let agent = phones.wait_for_ringing("1001");
     agent.answer();
     eventually(DEADLINE, "audio flows both ways", || {
         (customer.audio().detects_tone(620) && agent.audio().detects_tone(440)).then_some(())
@@ -139,7 +139,7 @@ fn rest_call_control(cluster: &Cluster, phones: &Phones, api: &Api) {
     post(&format!("/{id}/hold"), json!({}), 200);
     post(&format!("/{id}/resume"), json!({}), 200);
     post(&format!("/{id}/transfer"), json!({"to": "1002"}), 200);
-    phones.ringing("1002").answer();
+    phones.wait_for_ringing("1002").answer();
     assert!(agent.ended(DEADLINE).is_some());
     post(&format!("/{id}/hangup"), json!({}), 200);
     assert!(customer.ended(DEADLINE).is_some());

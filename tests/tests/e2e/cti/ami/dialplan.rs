@@ -1,11 +1,13 @@
-//! Dial contexts and the ringing extension, as FreePBX connectors expect them.
+//! Checks that events report the dial plan context and the ringing extension in the form that FreePBX connectors
+//! expect.
 
 use std::net::IpAddr;
 
 use super::Phones;
 use super::client::Client;
 
-/// Two connectors with the same token and filter see the same calls, each with its own contexts.
+/// Two AMI clients with the same token and filter see the same calls, but only the `+freepbx` login gets FreePBX's
+/// context names.
 pub fn check_contexts(host: IpAddr, token: &str, phones: &Phones) {
     let [mut plain, mut freepbx] = ["crm", "crm+freepbx"].map(|user| {
         let mut client = Client::connect(host);
@@ -23,7 +25,7 @@ pub fn check_contexts(host: IpAddr, token: &str, phones: &Phones) {
 
     freepbx.ok("Originate Channel=Local/1001@from-internal Exten=0305550 Async=true ChannelId=click-1 Account=lead-17 Variable=CLICK=1");
     freepbx.event("VarSet variable=CLICK uniqueid=click-1 linkedid=click-1");
-    phones.ringing("1001").answer();
+    phones.wait_for_ringing("1001").answer();
     phones.answer(&mut plain, "carrier");
     plain.event("DialBegin context=from-internal accountcode=lead-17 destlinkedid=click-1");
     for event in ["DialBegin", "DialState", "DialEnd"] {

@@ -1,5 +1,5 @@
-//! The header set of every event and list item. `fixtures/ami/headers.txt` records Asterisk's, and the manual must
-//! document every difference in Strowger's.
+//! Compares the header names of every AMI event and list item with Asterisk's, which are recorded in
+//! `fixtures/ami/headers.txt`. The manual must document every difference.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,8 @@ use strowger_tests::doc_steps;
 use super::asterisk::read;
 use super::client::Message;
 
-/// A complete header block is abbreviated as `PREFIX<name>`. The prefix is detected from the block's first header.
+/// Groups of headers that occur together. A complete group is abbreviated as `PREFIX<name>`, with the prefix taken from
+/// the group's first header.
 const BLOCKS: [(&str, &str); 2] = [
     (
         "<channel>",
@@ -26,18 +27,18 @@ const BLOCKS: [(&str, &str); 2] = [
 type HeaderSets = BTreeMap<String, BTreeSet<String>>;
 
 pub fn check_asterisk(log: &[Message]) {
-    let (mut actual, unsent) = (header_sets(log), section("Events that are not sent"));
+    let (mut actual, unsent) = (header_sets(log), manual_section("Events that are not sent"));
     actual.retain(|event, _| !mentions(&unsent, event));
     let lines: Vec<String> =
         actual.iter().map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" "))).collect();
-    assert!(actual == recorded(), "Asterisk differs from headers.txt:\n{}", lines.join("\n"));
+    assert!(actual == recorded_asterisk_headers(), "Asterisk differs from headers.txt:\n{}", lines.join("\n"));
 }
 
 pub fn check_strowger(log: &[Message]) {
-    let (actual, expected) = (header_sets(log), recorded());
+    let (actual, expected) = (header_sets(log), recorded_asterisk_headers());
     assert_eq!(Vec::from_iter(actual.keys()), Vec::from_iter(expected.keys()));
     assert!(actual["QueueMember"].contains("ringinuse"));
-    let (table, mut undocumented) = (section("Headers"), Vec::new());
+    let (table, mut undocumented) = (manual_section("Headers"), Vec::new());
     for (event, names) in &actual {
         for name in names.symmetric_difference(&expected[event]) {
             if !table.lines().any(|row| mentions(row, event) && mentions(row, name.trim_end_matches('?'))) {
@@ -86,13 +87,13 @@ fn header_names(message: &Message) -> BTreeSet<String> {
     names
 }
 
-fn recorded() -> HeaderSets {
+fn recorded_asterisk_headers() -> HeaderSets {
     let text = read("headers.txt");
     let lines = text.lines().filter_map(|line| line.split_once(' '));
     lines.map(|(event, names)| (event.to_owned(), names.split(' ').map(str::to_owned).collect())).collect()
 }
 
-fn section(title: &str) -> String {
+fn manual_section(title: &str) -> String {
     let page = doc_steps::page("integrators/ami-events.md");
     let section = page.split("\n### ").find(|part| part.starts_with(title));
     section.expect("the section exists in the manual").to_owned()

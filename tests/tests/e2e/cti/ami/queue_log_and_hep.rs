@@ -33,7 +33,7 @@ fn queue_log_exports_in_order_and_hep_correlates_legs() {
     run("site set agent.ann.name=Ann");
     run("agent sign-in ann");
     let long_call = phones.carrier.call(phones.server, "4000");
-    phones.ringing("1001").answer();
+    phones.wait_for_ringing("1001").answer();
     wait_for_log("CONNECT");
     legs_share_a_correlation_id(&collector.expect("bound"));
     let short_call = phones.carrier.call(phones.server, "4000");

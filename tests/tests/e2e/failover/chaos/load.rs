@@ -150,12 +150,12 @@ impl Load {
             done,
             agent_thread,
         };
-        load.fill();
+        load.top_up_calls();
         load
     }
 
     /// Places calls until the target number is connected.
-    pub fn fill(&mut self) {
+    pub fn top_up_calls(&mut self) {
         while self.calls.len() < self.target_calls {
             let call = eventually(TIMEOUT, "a new call is answered", || self.place_call());
             self.totals.connected.push(call.number.clone());
@@ -165,7 +165,7 @@ impl Load {
             let has_audio = || call.has_audio().then_some(());
             eventually(TIMEOUT, "both legs of a new call receive audio", has_audio);
         }
-        // Do not prune while ending calls are still unchecked.
+        // Do not prune ended calls while calls in `ending` still have to be checked.
         if self.ending.is_empty() {
             let agents = lock(&self.agents);
             for phone in self.caller_phones.iter().chain([&self.device, &*agents]) {
@@ -198,7 +198,7 @@ impl Load {
 
     /// Tops up the calls and resets gap measurement for the next fault.
     pub fn begin_fault(&mut self) {
-        self.fill();
+        self.top_up_calls();
         self.reset_gaps();
     }
 
@@ -264,7 +264,7 @@ impl Load {
         let now = Instant::now();
         for leg in lock(&self.agents).calls() {
             let view = leg.view();
-            // Only calls whose answer was accepted get audio.
+            // Count only legs that received audio, which shows that the PBX accepted their answer.
             if let Some(answered) = view.answered
                 && leg.audio().counts().received > 10
             {
@@ -307,7 +307,7 @@ impl Load {
     /// Restarts the load after a pause.
     pub fn resume(&mut self) {
         self.paused.store(false, Ordering::Relaxed);
-        self.fill();
+        self.top_up_calls();
     }
 
     /// Hangs up all calls and stops the load.

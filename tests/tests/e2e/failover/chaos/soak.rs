@@ -1,6 +1,6 @@
 //! The soak test: recorded queue calls, voicemail, fax, the text channels, a campaign and continuous backup, with a
-//! node kill each minute. No contact is lost or duplicated, the backup restores them all, and the node that is never
-//! killed leaks nothing.
+//! node killed every minute. No contact may be lost or duplicated, the backup must restore them all, and the one node
+//! that is never killed (the survivor) must not leak resources.
 
 mod backup;
 mod campaign;
@@ -32,7 +32,8 @@ use crate::conversation::sms::install;
 const SURVIVOR: u8 = 3;
 const MINUTE: Duration = Duration::from_secs(60);
 const DOWNTIME_MS_MAX: u64 = 10_000;
-/// The first quarter of a run is warm-up. In runs shorter than this, caches are still filling after the warm-up.
+/// The shortest run in which resource growth fails the test. The first quarter of a run is warm-up, and in shorter runs
+/// the caches are still filling after it.
 const GROWTH_CHECK_MINUTES: usize = 30;
 
 #[test]
@@ -50,7 +51,7 @@ fn soak_with_node_kills_loses_and_leaks_nothing() {
     let baseline = Usage::idle(&soak.cluster, checks_growth);
     let samples = soak.run(&mut traffic, minutes - warm_up);
     let mut leaks = Usage::idle(&soak.cluster, checks_growth).leaks_since(&baseline);
-    leaks.extend(leak_checks::heap_leak(&samples));
+    leaks.extend(leak_checks::detect_heap_leak(&samples));
     if checks_growth {
         soak.checks.failures.extend(leaks);
     } else {
@@ -105,7 +106,8 @@ impl Soak {
         Some((soak, traffic))
     }
 
-    /// Runs all traffic and drains it. Returns the survivor's heap size for each minute.
+    /// Runs all workloads for `minutes`, then waits for them to finish. Returns the survivor's heap size for each
+    /// minute.
     fn run(&mut self, traffic: &mut Traffic, minutes: usize) -> Vec<f64> {
         self.load.resume();
         let samples = traffic.run_during(|| (0..minutes).map(|_| self.run_minute()).collect());
@@ -130,13 +132,14 @@ impl Soak {
             failures
         };
         self.checks.check_all(&self.cluster, &mut self.load, extra_checks, &label);
-        self.load.fill();
+        self.load.top_up_calls();
         let usage = Usage::median_until(&self.cluster, end);
         println!("{label}: {usage}");
         usage.heap_mib
     }
 
-    /// Compares the cluster's data with the far ends, and with the restored backup.
+    /// Compares the cluster's stored data with what the mock phones and providers recorded, and with the restored
+    /// backup.
     fn finish(mut self, traffic: Traffic, seed: u64) {
         let totals = self.load.finish(&self.cluster);
         println!("  {totals}\n  {}", self.clients.finish());

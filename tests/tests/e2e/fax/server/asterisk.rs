@@ -1,4 +1,5 @@
-//! Interoperability with Asterisk's `SendFAX` and `ReceiveFAX`. Its SIP and UDPTL are independent of ours; its T.30 is not.
+//! Interoperability with Asterisk's `SendFAX` and `ReceiveFAX`. Asterisk has its own SIP and UDPTL implementations, but
+//! uses SpanDSP for T.30 as we do.
 
 use std::fs;
 
@@ -6,7 +7,7 @@ use strowger_tests::asterisk::Asterisk;
 use strowger_tests::deb_package::DebPackage;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{pages, received, send, start};
+use super::{pages, send, start, verify_received_faxes};
 
 const PJSIP: &str = "[udp]
 type = transport
@@ -61,7 +62,7 @@ fn pages_are_pixel_identical_both_ways() {
             sent.push((send(&cluster, &format!("51{to}"), &["--line", line]).1, to, transport));
         }
     }
-    assert_eq!(received(&cluster, 4, &bitmaps), ["g711", "g711", "t38", "t38"]);
+    assert_eq!(verify_received_faxes(&cluster, 4, &bitmaps), ["g711", "g711", "t38", "t38"]);
     eventually(2 * DEADLINE, "all calls end", || cluster.any_api().list("/v1/calls").filter(Vec::is_empty));
     let faxes = cluster.any_api().list("/v1/faxes").expect("a list");
     for (fax, to, transport) in sent {

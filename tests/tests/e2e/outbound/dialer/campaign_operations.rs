@@ -15,13 +15,14 @@ use strowger_tests::rtp::RtpPump;
 
 use super::{CARRIER, number, phone};
 
-/// Name, pacing and first lead.
+/// Each campaign's name, pacing mode and first lead number.
 const CAMPAIGNS: [(&str, &str, usize); 2] = [("renewals", "progressive", 100), ("winback", "predictive", 200)];
-/// The statuses of each file's first leads, which must not be called.
+/// Lead statuses that forbid a call. They are assigned to the first leads of each file.
 const BARRED: [&str; 5] = ["DNC", "Do Not Call", "SALE", "NI", "DC"];
-/// Leads per campaign in the first and in the cumulative file.
+/// The number of leads per campaign in the first day's file, and in the second day's file, which repeats the first
+/// day's leads.
 const LEADS: [usize; 2] = [25, 32];
-/// Leads that did not answer on day one and that the second file closes.
+/// Leads that did not answer on day one, with the status that closes them in the second day's file.
 const WITHDRAWN: [(usize, &str); 2] = [(17, "dnc"), (22, "SALE")];
 const AGENTS: [u8; 4] = [1, 2, 3, 4];
 
@@ -54,7 +55,8 @@ fn supervisor_campaigns_survive_node_kill() {
     floor.import(0, "--paused");
     floor.for_each_campaign("list resume NAME day0");
 
-    // Once every agent's call is ringing, no INVITE is committed but still unsent.
+    // Wait until every agent's call is ringing, so that the kill cannot hit an INVITE that is committed but not yet
+    // sent.
     eventually(2 * DEADLINE, "every agent's call rings", || {
         floor.step(12);
         (floor.carrier.calls().len() == 12 + AGENTS.len()).then_some(())
@@ -63,11 +65,11 @@ fn supervisor_campaigns_survive_node_kill() {
     let renewals = first.iter().filter(|lead| **lead < 200).count();
     assert!((5..=11).contains(&renewals), "the agents are shared: {first:?}");
     floor.kill_dialling_node(&supervisor);
-    floor.finish();
+    floor.run_until_idle();
 
     let first_day = floor.carrier.calls().len();
     floor.import(1, "");
-    floor.finish();
+    floor.run_until_idle();
     let mut added: Vec<usize> = floor.carrier.calls()[first_day..].iter().map(lead_of).collect();
     added.sort_unstable();
     assert_eq!(
@@ -77,7 +79,7 @@ fn supervisor_campaigns_survive_node_kill() {
         CAMPAIGNS.map(|(name, ..)| floor.run(&format!("--json task list {name} --limit 7")))
     );
     floor.for_each_campaign("list recycle NAME day0 --result no_answer");
-    floor.finish();
+    floor.run_until_idle();
 
     let mut log: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
     for call in floor.carrier.calls() {
@@ -162,8 +164,8 @@ impl Floor {
         }
     }
 
-    /// Kills a node with ringing calls and waits until the survivors have cancelled them, since an earlier response
-    /// from a callee would be lost.
+    /// Kills a node that has ringing calls, and waits until the surviving nodes have cancelled them. A callee's
+    /// response before then would be lost.
     fn kill_dialling_node(&mut self, token: &str) {
         let calls = eventually(DEADLINE, "only the ringing calls are live", || {
             self.supervisor.list("/v1/calls").filter(|calls| calls.len() == AGENTS.len())
@@ -179,8 +181,8 @@ impl Floor {
         });
     }
 
-    /// Steps until no task is due and every agent is ready.
-    fn finish(&self) {
+    /// Repeats `step` until no task is due and every agent is ready.
+    fn run_until_idle(&self) {
         eventually(2 * DEADLINE, "the lists are exhausted", || {
             self.step(usize::MAX);
             let soon = (jiff::Timestamp::now() + Duration::from_secs(120)).to_string();

@@ -1,4 +1,5 @@
-//! Failures after ringing or a bot's greeting, and outages that look like callee results.
+//! Circuit breaker behaviour when a call fails late (after ringing or after the bot's greeting), and when a carrier
+//! outage produces responses that normally describe the callee, such as 404 or 480.
 
 use strowger_model::breaker::CallProvider;
 use strowger_model::breaker::dial::CarrierResponse::{Final, Progress, Ringing};
@@ -15,7 +16,7 @@ fn campaign(mode: DiallingMode, leads: u32) -> Dialer {
     })
 }
 
-fn agentless(leads: u32) -> Dialer {
+fn agentless_campaign(leads: u32) -> Dialer {
     campaign(DiallingMode::Agentless, leads)
 }
 
@@ -24,12 +25,12 @@ fn lead_index(number: &str) -> u32 {
 }
 
 impl Dialer {
-    /// Each round's calls fail after three seconds. Returns the number of calls.
+    /// Dials `rounds` rounds, failing every call with `status` after three seconds. Returns the number of calls placed.
     fn fail_slowly(&mut self, rounds: u32, provisional: Option<&CarrierResponse>, status: u16) -> usize {
         let mut calls = 0;
         for _ in 0..rounds {
             self.dial_round();
-            let legs = ringing(&self.world);
+            let legs = ringing_legs(&self.world);
             for &(call, leg, _) in &legs {
                 if let Some(response) = provisional.cloned() {
                     self.world.observe(call, vec![Observation::Carrier { leg, response }]);
@@ -64,7 +65,7 @@ impl Dialer {
         self.world.propose(Command::BotRecovered(tenant(), "ada".into()));
         self.dial_round();
         self.dial_round();
-        assert_eq!(ringing(&self.world).len(), 1, "one trial call");
+        assert_eq!(ringing_legs(&self.world).len(), 1, "one trial call");
     }
 }
 
@@ -93,7 +94,7 @@ fn identical_failures_open_the_breaker_without_early_redials() {
 
 #[test]
 fn mostly_invalid_list_is_dialled_to_completion() {
-    let mut dialer = agentless(100);
+    let mut dialer = agentless_campaign(100);
     dialer.run(30, |_, number| Cause::from_status(if lead_index(number) % 15 == 7 { 486 } else { 404 }));
     assert_eq!((dialer.attempts_used(), dialer.invites.len()), (100, 100));
 }
@@ -107,12 +108,12 @@ fn interleaved_dead_numbers_do_not_open_the_breaker() {
             site.trunks.get_mut(&TrunkName::from("out")).expect("a trunk").channels = 100;
         });
         (0..6).for_each(|_| dialer.dial_round());
-        assert_eq!(ringing(&dialer.world).len(), 50);
-        for (call, leg, _) in ringing(&dialer.world).into_iter().step_by(2) {
+        assert_eq!(ringing_legs(&dialer.world).len(), 50);
+        for (call, leg, _) in ringing_legs(&dialer.world).into_iter().step_by(2) {
             dialer.world.end_leg(call, leg, cause);
         }
         assert!(!dialer.is_breaker_open());
-        while !ringing(&dialer.world).is_empty() {
+        while !ringing_legs(&dialer.world).is_empty() {
             dialer.answer_with_bot(BotStatus::Completed);
         }
         dialer.world.advance(PAUSE_MS);
@@ -123,14 +124,14 @@ fn interleaved_dead_numbers_do_not_open_the_breaker() {
 
 #[test]
 fn probes_skip_a_block_of_dead_numbers() {
-    let mut dialer = agentless(50);
+    let mut dialer = agentless_campaign(50);
     dialer.run(80, |_, number| Cause::from_status(if lead_index(number) < 35 { 404 } else { 486 }));
     assert_eq!((dialer.calls_per_task(), dialer.is_breaker_open()), (vec![1; 50], false));
 }
 
 #[test]
 fn failure_after_progress_counts_as_a_call_and_delays_redial() {
-    let mut dialer = agentless(1);
+    let mut dialer = agentless_campaign(1);
     for calls in [1, 1, 0] {
         assert_eq!(dialer.fail_slowly(20, Some(&Progress), 503), calls);
         dialer.world.advance(PAUSE_MS);
@@ -140,7 +141,7 @@ fn failure_after_progress_counts_as_a_call_and_delays_redial() {
 
 #[test]
 fn declined_calls_are_not_redialled() {
-    let (mut slow, mut instant) = (agentless(4), agentless(4));
+    let (mut slow, mut instant) = (agentless_campaign(4), agentless_campaign(4));
     slow.fail_slowly(10, Some(&Progress), 403);
     instant.run(30, |_, _| Cause::from_status(603));
     for dialer in [slow, instant] {
@@ -149,8 +150,8 @@ fn declined_calls_are_not_redialled() {
 }
 
 #[test]
-fn bot_failing_after_greeting_gets_single_trial_calls() {
-    let mut dialer = agentless(12);
+fn bot_failing_after_greeting_gets_one_trial_call_per_probe() {
+    let mut dialer = agentless_campaign(12);
     for _ in 0..3 {
         dialer.dial_round();
         dialer.greet_and_fail();
@@ -172,7 +173,7 @@ fn bot_failing_after_greeting_gets_single_trial_calls() {
 
 #[test]
 fn list_of_dead_numbers_ends_after_two_passes() {
-    let mut dialer = agentless(22);
+    let mut dialer = agentless_campaign(22);
     dialer.run(20, |_, _| Cause::from_status(404));
     assert!(dialer.is_breaker_open());
     for _ in 0..30 {

@@ -1,7 +1,8 @@
-//! Property test over generated sites: an answered caller never gets a silent BYE, and is never left in silence.
+//! Property test over generated sites: once a call is answered, the PBX never hangs up without playing an explanation,
+//! and never leaves the caller in silence.
 //!
-//! The sites have no `hang_up`, and staff never hang up on a connected caller, so every BYE follows a failure. They
-//! may contain routing loops that validation would reject. A failure prints its seed.
+//! The sites contain no `hang_up` target, and staff never hang up on a connected caller, so every BYE results from a
+//! failure. The sites may contain routing loops that validation would reject. A failing case prints its seed.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +30,7 @@ use crate::pbx::transfer::{hang_up, refer};
 const SEEDS: u64 = 100;
 const STEPS: usize = 24;
 const EXTENSIONS: [&str; 4] = ["1001", "1002", "1003", "1004"];
-/// One for each of [`targets`].
+/// The dialable number of each entry in [`targets`], in the same order.
 const NUMBERS: [&str; 10] = ["50", "51", "52", "53", "54", "55", "56", "57", "58", "59"];
 const OTHER_NUMBERS: [&str; 7] = ["700", "701", "900", "0301234", "*1002", "9999", "1008"];
 const MOBILE: &str = "0171555";
@@ -166,7 +167,8 @@ fn generate_world(rng: &mut Rng) -> World {
     world
 }
 
-/// A site without the generated objects, the sales queue and one extension.
+/// The default site, which has none of the generated objects, with the sales queue, extension 1002 and all agents
+/// removed as well.
 fn reduced_site() -> Site {
     let (mut site, sales) = (site(), QueueName::from("sales"));
     site.queues.remove(&sales);
@@ -209,7 +211,7 @@ fn step(world: &mut World, call: CallId, rng: &mut Rng) {
 }
 
 /// Runs one call. If the PBX hung up, returns the audio last played to the caller.
-fn run(seed: u64) -> Option<Audio> {
+fn simulate_call(seed: u64) -> Option<Audio> {
     let mut rng = Rng(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
     let mut world = generate_world(&mut rng);
     let Reply::Call { call, leg } = world.invite_at(1, "+4930555", rng.pick(&NUMBERS)) else {
@@ -247,9 +249,10 @@ fn run(seed: u64) -> Option<Audio> {
 }
 
 #[test]
-fn no_answered_caller_gets_a_silent_bye() {
+fn answered_caller_is_never_disconnected_without_explanation() {
     let seeds = std::env::var("STROWGER_SEEDS").map_or(SEEDS, |count| count.parse().expect("a number"));
-    let endings: BTreeSet<String> = (0..seeds).filter_map(run).map(|last_audio| format!("{last_audio:?}")).collect();
+    let endings: BTreeSet<String> =
+        (0..seeds).filter_map(simulate_call).map(|last_audio| format!("{last_audio:?}")).collect();
     for expected in ["Busy", "Unavailable", "Other", "Mailbox"] {
         assert!(endings.iter().any(|last_audio| last_audio.contains(expected)), "no seed ends with {expected}");
     }

@@ -24,7 +24,7 @@ fn fail_attended_transfer(world: &mut World, call: CallId, leg: LegId) {
 }
 
 #[test]
-fn caller_left_on_hold_after_a_failed_transfer_recalls() {
+fn failed_transfer_recalls_transferor_who_hung_up_on_held_caller() {
     for (is_attended, delay_ms) in [(true, 100), (true, 20_000), (false, 20_000)] {
         let mut world = phones();
         let (call, caller, reception) = establish_call(&mut world, "1001", "1002");

@@ -34,7 +34,7 @@ fn third_party_mail_is_only_unlinked() {
     for is_closed in [false, true] {
         let mut world = staffed_world(&[]);
         put(&mut world, customer("C-1", &[("email", ANNA), ("dealer_email", DEALER)]));
-        let [annas, dealers] = [ANNA, DEALER].map(|from| customer_writes(&mut world, EMAIL, from));
+        let [annas, dealers] = [ANNA, DEALER].map(|from| receive_customer_message(&mut world, EMAIL, from));
         assert_eq!(row(&world, dealers).customer, Some("C-1".into()));
         if is_closed {
             act(&mut world, dealers, "", close());
@@ -51,7 +51,7 @@ fn shared_address_is_erased_with_its_last_customer() {
     for id in ["C-1", "C-2"] {
         put(&mut world, customer(id, &[("email", ANNA)]));
     }
-    let mail = customer_writes(&mut world, EMAIL, ANNA);
+    let mail = receive_customer_message(&mut world, EMAIL, ANNA);
     erase_as_previewed(&mut world, "C-1");
     assert!(exists(&world, mail));
     erase_as_previewed(&mut world, "C-2");
@@ -68,7 +68,7 @@ fn another_clients_rows_are_untouched() {
     let mut anna = customer("C-1", &[("email", ANNA)]);
     (anna.client, anna.numbers) = (Some("acme".into()), vec![LEE.parse().expect("a number")]);
     put(&mut world, anna);
-    let ids = [customer_writes(&mut world, EMAIL, ANNA), customer_writes(&mut world, SMS, LEE)];
+    let ids = [receive_customer_message(&mut world, EMAIL, ANNA), receive_customer_message(&mut world, SMS, LEE)];
     act(&mut world, ids[1], "", close());
     let call = world.call(LEE, "4008");
     world.advance(10_000);

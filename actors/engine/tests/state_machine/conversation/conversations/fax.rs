@@ -46,7 +46,7 @@ fn only_call(world: &World) -> (CallId, FaxAttempt) {
     calls[0]
 }
 
-/// The recipient answers, and hangs up after several lease periods.
+/// Simulates a fax call that the recipient answers and then ends after several lease periods. Returns the attempt.
 fn transmit(world: &mut World) -> FaxAttempt {
     let (call, attempt) = only_call(world);
     let leg = world.far_leg(call);
@@ -115,7 +115,7 @@ fn fax_on_removed_line_fails_and_is_retryable_after_rollback() {
 }
 
 #[test]
-fn received_fax_stays_due_until_emailed() {
+fn received_fax_stays_pending_until_emailed() {
     let mut site = site_with_fax_line();
     site.faxes.get_mut("office").expect("a line").email = vec!["fax@example.org".to_owned()];
     let mut world = World::with_site(site);

@@ -1,5 +1,5 @@
-//! Conversation lifecycle: ownership, parking, bounces, assignment, merges and spam. Each conversation counts once in
-//! the stats.
+//! Conversation lifecycle: ownership, parking (pending or snoozed), bounces, assignment, merges and spam. Each
+//! conversation must be counted exactly once in the stats.
 
 use strowger_model::conversation::{MessageId, ReopenCause, SendResult};
 use strowger_model::encoding::encode_row;
@@ -24,7 +24,7 @@ fn receive_mail(world: &mut World, from: &str, thread: &str) -> InteractionId {
     receive(world, message)
 }
 
-/// An e-mail that Amy has accepted and answered.
+/// Creates an e-mail conversation that Amy has accepted and replied to.
 fn answered_mail(world: &mut World) -> InteractionId {
     let id = receive_mail(world, ANN, "order");
     act(world, id, "amy", Act::Accept);
@@ -36,7 +36,7 @@ fn sign_out(world: &mut World, agent: &str) {
     world.act(Action::SignOut { agent: agent.into() });
 }
 
-/// Jumps ahead without the ticks in between.
+/// Advances the clock by `ms` without running the intermediate ticks.
 fn skip_time(world: &mut World, ms: u64) {
     world.now += ms;
     world.advance(1_000);
@@ -56,7 +56,8 @@ fn draft(world: &World, id: InteractionId) -> Option<String> {
     read::draft(&world.replica.rows, id).map(|draft| draft.text)
 }
 
-/// Offered, accepted in time, abandoned and handled.
+/// The support queue's e-mail counters: offered, answered within the target time, abandoned and handled. Also asserts
+/// that the interval stats add up to the live totals.
 fn counts(world: &World) -> [u64; 4] {
     let mut sum = StatsCounters::default();
     for (_, interval) in world.intervals(&Subject::ChannelQueue(Medium::Email, "support".into())) {
@@ -118,7 +119,7 @@ fn pending_mail_frees_capacity_and_expires_only_if_answered() {
 #[test]
 fn parking_a_chat_or_an_invalid_snooze_is_refused() {
     let mut world = staffed_world(&["amy"]);
-    let (id, chat) = (answered_mail(&mut world), customer_writes(&mut world, CHAT, "visitor"));
+    let (id, chat) = (answered_mail(&mut world), receive_customer_message(&mut world, CHAT, "visitor"));
     assert!(try_act(&mut world, chat, "", Act::Pending).is_err());
     for until in [1, u64::MAX] {
         assert!(try_act(&mut world, id, "amy", Act::Snooze(TimeMs(until))).is_err());
@@ -152,7 +153,7 @@ fn only_a_reply_deletes_the_draft() {
 }
 
 #[test]
-fn assignment_waits_for_its_owner_but_is_never_stranded() {
+fn assigned_conversation_waits_for_its_owner_but_not_indefinitely() {
     type Event = fn(&mut World);
     let events: [(Event, &str); 4] = [
         (|world| drop(world.sign_in("bob")), "offered bob"),
@@ -287,7 +288,7 @@ fn only_the_last_outcome_counts() {
 }
 
 #[test]
-fn first_response_excludes_closed_hours() {
+fn first_response_time_counts_only_business_hours() {
     let mut world = World::with_agents(&["amy"]);
     let mut site = with_accounts(hours::site_with(AfterHoursAction::Announce(Default::default())));
     for spec in site.accounts.values_mut() {
@@ -295,7 +296,7 @@ fn first_response_excludes_closed_hours() {
     }
     hours::apply(&mut world, site, 1, vec![hours::open_times(2)]);
     let id = receive_mail(&mut world, ANN, "order");
-    // The first and the fifth hour are closed.
+    // Of these six hours, the first and the fifth are outside business hours.
     world.advance(6 * HOUR_MS);
     act(&mut world, id, "amy", reply("Sorry"));
     let counted = queue_counters(&world, Medium::Email, "support").first_response_ms;
@@ -401,7 +402,8 @@ fn reused_agent_id_inherits_no_conversations() {
     }
 }
 
-/// Stores copies of an open conversation and restarts, which is much faster than receiving them.
+/// Writes `copies` copies of a conversation directly to the store and restarts the replica. This is much faster than
+/// receiving that many messages.
 fn store_copies(world: &mut World, id: InteractionId, copies: usize) {
     let mut copy = row(world, id);
     (copy.agent, copy.owner, copy.due) = (None, None, None);
@@ -415,7 +417,7 @@ fn store_copies(world: &mut World, id: InteractionId, copies: usize) {
 }
 
 #[test]
-fn open_limit_refuses_new_mail_before_replies() {
+fn open_conversation_limit_refuses_new_mail_first_and_then_reopening_replies() {
     let mut world = staffed_world(&["amy"]);
     for (thread, action) in [("a", close()), ("b", close()), ("parked", Act::Pending)] {
         let id = receive_mail(&mut world, ANN, thread);
@@ -432,7 +434,7 @@ fn open_limit_refuses_new_mail_before_replies() {
 }
 
 #[test]
-fn parked_limit_admits_mail_and_requeues_drafts() {
+fn at_parked_limit_new_mail_is_accepted_and_drafts_are_requeued() {
     let mut world = staffed_world(&["amy"]);
     let parked = receive_mail(&mut world, ANN, "parked");
     act(&mut world, parked, "", Act::Pending);

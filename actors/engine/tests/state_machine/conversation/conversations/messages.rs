@@ -93,7 +93,7 @@ fn only_the_original_recipient_reopens_a_thread() {
 }
 
 #[test]
-fn expired_claim_becomes_unknown_until_retried() {
+fn message_status_is_unknown_after_claim_expires_until_retried() {
     let mut world = staffed_world(&[]);
     let id = send(&mut world, SMS, LEE);
     assert_eq!((claim(&mut world, SMS), claim(&mut world, SMS)), (vec![id], vec![]));
@@ -151,7 +151,7 @@ fn restore_hold_preserves_the_rewound_cursor() {
     let polled = InboundMessage { cursor: Some("7".to_owned()), ..inbound(EMAIL, "lee@example.org", "again") };
     assert!(try_commit(&mut world, Change::Receive(polled)).is_err());
     assert!(try_commit(&mut world, cursor()).is_err());
-    customer_writes(&mut world, SMS, LEE);
+    receive_customer_message(&mut world, SMS, LEE);
     restore_hold::resume_all(&mut world);
     assert!(is_rewound(&world));
     commit(&mut world, cursor());
@@ -164,7 +164,7 @@ fn close_records_outcome_case_and_survey_once() {
     site.accounts.values_mut().for_each(|spec| spec.survey = Some("1 to 5?".to_owned()));
     configure(&mut world, site);
     put(&mut world, profile("lee", &[LEE]));
-    let id = customer_writes(&mut world, SMS, LEE);
+    let id = receive_customer_message(&mut world, SMS, LEE);
     for action in
         [Act::Accept, reply("sorry"), Act::Close { outcome: Some("complaint".to_owned()), note: "broken".to_owned() }]
     {
@@ -223,7 +223,7 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
     lee.fields.insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
     put(&mut world, profile("old", &[LEE]));
-    let (sent, chat) = (send(&mut world, SMS, LEE).conversation, customer_writes(&mut world, CHAT, "v"));
+    let (sent, chat) = (send(&mut world, SMS, LEE).conversation, receive_customer_message(&mut world, CHAT, "v"));
     for action in [
         Act::Accept,
         Act::Link { customer: Some("old".into()), case: None },
@@ -244,7 +244,7 @@ fn erasure_deletes_conversations_opened_while_it_runs() {
     let mut world = staffed_world(&["amy"]);
     let number = "+8613912345678";
     let id = erasure::erasure_id(erasure::request_erasure(&mut world, None, Some(number)));
-    let late = customer_writes(&mut world, SMS, number);
+    let late = receive_customer_message(&mut world, SMS, number);
     erasure::erase_customer_record(&mut world, id);
     assert!(world.state(|state| !state.conversations.contains_key(&late)));
 }
@@ -253,7 +253,7 @@ fn erasure_deletes_conversations_opened_while_it_runs() {
 fn erasure_deletes_the_case_of_an_unidentified_sender() {
     let mut world = World::with_agents(&["amy"]);
     configure(&mut world, with_accounts(cases::site_with_outcomes()));
-    let id = customer_writes(&mut world, EMAIL, "lee@example.org");
+    let id = receive_customer_message(&mut world, EMAIL, "lee@example.org");
     act(&mut world, id, "amy", Act::Accept);
     let (outcome, note) = (Some("complaint".to_owned()), "broken".to_owned());
     act(&mut world, id, "amy", Act::Close { outcome, note });
@@ -303,7 +303,7 @@ fn chat_can_be_rated_once_after_closing() {
     let (mut world, mut site) = (staffed_world(&["amy"]), with_accounts(site()));
     site.accounts.get_mut(&CHAT.into()).expect("an account").survey = Some("How did we do?".to_owned());
     configure(&mut world, site);
-    let id = customer_writes(&mut world, CHAT, "visitor");
+    let id = receive_customer_message(&mut world, CHAT, "visitor");
     for action in [Act::Accept, reply("Hello"), close()] {
         assert!(try_act(&mut world, id, "", Act::Rate(1)).is_err());
         act(&mut world, id, "amy", action);

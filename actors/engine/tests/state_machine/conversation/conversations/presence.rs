@@ -35,7 +35,7 @@ fn is_online(world: &World) -> bool {
 fn phone_only_agent_gets_calls_but_no_chats() {
     let mut world = World::with_agents(&["amy"]);
     world.apply_site(with_accounts(site()), 1);
-    let chat = customer_writes(&mut world, CHAT, "a");
+    let chat = receive_customer_message(&mut world, CHAT, "a");
     assert!(!is_online(&world));
     assert_eq!(status(&world, chat), "waiting nobody_at_work");
     let refused = try_act(&mut world, chat, "", Act::ToAgent("amy".into()));
@@ -45,11 +45,11 @@ fn phone_only_agent_gets_calls_but_no_chats() {
 }
 
 #[test]
-fn assume_inbox_needs_no_connection() {
+fn agent_with_assume_inbox_gets_chats_without_connecting() {
     let (mut world, mut site) = (World::with_agents(&["amy"]), with_accounts(site()));
     site.agents.values_mut().for_each(|spec| spec.assume_inbox = true);
     world.apply_site(site, 1);
-    let chat = customer_writes(&mut world, CHAT, "a");
+    let chat = receive_customer_message(&mut world, CHAT, "a");
     assert_eq!(status(&world, chat), "offered amy");
 }
 
@@ -57,7 +57,7 @@ fn assume_inbox_needs_no_connection() {
 fn disconnect_withdraws_only_chat_offers_without_penalty() {
     let mut world = staffed_world(&["amy"]);
     let ids = [(CHAT, "a"), (CHAT, "b"), (EMAIL, "c@example.org")]
-        .map(|(account, from)| customer_writes(&mut world, account, from));
+        .map(|(account, from)| receive_customer_message(&mut world, account, from));
     act(&mut world, ids[0], "amy", Act::Accept);
     set_presence(&mut world, Participant::Agent("amy".into()), false);
     assert_eq!(ids.map(|id| status(&world, id)), ["active amy", "waiting nobody_at_work", "offered amy"]);
@@ -69,7 +69,7 @@ fn disconnect_withdraws_only_chat_offers_without_penalty() {
 #[test]
 fn chat_blocks_calls_only_while_visitor_is_connected() {
     let mut world = staffed_world(&["amy"]);
-    let chat = customer_writes(&mut world, CHAT, "a");
+    let chat = receive_customer_message(&mut world, CHAT, "a");
     act(&mut world, chat, "amy", Act::Accept);
     let first = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(first), None);
@@ -97,12 +97,13 @@ fn chat_stays_online_when_level_3_is_activated() {
 #[test]
 fn api_driven_agent_stays_online_across_the_upgrade() {
     let (mut world, amy) = (world_at_level_2(), Participant::Agent("amy".into()));
-    let first = customer_writes(&mut world, CHAT, "a");
+    let first = receive_customer_message(&mut world, CHAT, "a");
     act(&mut world, first, "", Act::Accept);
     world.propose(Command::RaiseLevel { level: 3 });
-    // An API client with Amy's token, an API client while a supervisor watches her inbox, and her own desktop.
+    // The cases are: an API client that uses Amy's token, an API client that acts while a supervisor is watching her
+    // inbox, and Amy acting from her own desktop.
     for (actor, is_connected, stays_online) in [("amy", false, true), ("", true, true), ("amy", true, false)] {
-        let chat = customer_writes(&mut world, CHAT, &format!("{actor}{is_connected}"));
+        let chat = receive_customer_message(&mut world, CHAT, &format!("{actor}{is_connected}"));
         set_presence(&mut world, amy.clone(), is_connected);
         act(&mut world, chat, actor, Act::Accept);
         act(&mut world, chat, actor, close());

@@ -1,4 +1,4 @@
-//! Cc, forwards, undelivered recipients, and the erasure of participants.
+//! E-mail recipients: Cc, forwarding, undelivered addresses, and erasure of a participant's data.
 
 use strowger_model::conversation::{
     FailedRecipient, MailEnvelope, Message, MessageId, MessageStatus, SendResult, participants,
@@ -31,7 +31,7 @@ fn mail(from: &str, to: &[&str], text: &str) -> InboundMessage {
     message
 }
 
-fn complaint() -> (World, InteractionId) {
+fn world_with_complaint() -> (World, InteractionId) {
     let mut world = staffed_world(&[]);
     configure(&mut world, help_desk_site());
     let id = receive(&mut world, mail(ANNA, &[HELP, BEN, "Help+vip@shop.example"], "broken"));
@@ -51,7 +51,7 @@ fn send(world: &mut World, id: InteractionId, envelope: MailEnvelope) -> Result<
 
 #[test]
 fn cc_recipient_joins_the_thread_but_unknown_sender_does_not() {
-    let (mut world, id) = complaint();
+    let (mut world, id) = world_with_complaint();
     let mut answer = mail(BEN, &[ANNA, HELP], "mine too");
     answer.from.name = "Ben".to_owned();
     let joined = commit(&mut world, Change::Receive(answer)).message;
@@ -68,7 +68,7 @@ fn cc_recipient_joins_the_thread_but_unknown_sender_does_not() {
 
 #[test]
 fn side_thread_does_not_reach_the_customer() {
-    let (mut world, id) = complaint();
+    let (mut world, id) = world_with_complaint();
     let first = Some(MessageId { conversation: id, seq: 1 });
     let forward = MailEnvelope { parent: first, is_forward: true, ..envelope_to(&[SUPPLIER]) };
     assert_eq!(send(&mut world, id, forward).expect("sent").content.envelope.signature, "Amy\nShop");
@@ -96,7 +96,7 @@ fn side_thread_does_not_reach_the_customer() {
 
 #[test]
 fn only_undelivered_recipients_are_corrected_and_retried() {
-    let (mut world, id) = complaint();
+    let (mut world, id) = world_with_complaint();
     let sent = send(&mut world, id, envelope_to(&[ANNA, BEN, SUPPLIER])).expect("sent").id;
     let failed = |address: &str| vec![FailedRecipient { address: address.to_owned(), error: "550".to_owned() }];
     for change in [
@@ -129,7 +129,7 @@ fn only_undelivered_recipients_are_corrected_and_retried() {
 
 #[test]
 fn erasing_a_participant_keeps_the_conversation() {
-    let (mut world, id) = complaint();
+    let (mut world, id) = world_with_complaint();
     let mut ben = profile("C-2", &[]);
     ben.fields.insert("email".to_owned(), BEN.to_owned());
     put(&mut world, ben);
@@ -145,7 +145,7 @@ fn erasing_a_participant_keeps_the_conversation() {
 
 #[test]
 fn reply_targets_the_latest_mail_after_a_merge() {
-    let (mut world, older) = complaint();
+    let (mut world, older) = world_with_complaint();
     world.in_bulk(|world| {
         for _ in 1..strowger_model::limits::MERGED_MESSAGES {
             receive(world, mail(ANNA, &[HELP, BEN], "still broken"));

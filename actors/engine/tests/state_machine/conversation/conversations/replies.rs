@@ -29,7 +29,7 @@ fn resolve(world: &mut World, id: InteractionId, text: &str) {
 }
 
 #[test]
-fn only_a_bare_opt_out_closes_without_auto_reply() {
+fn opt_out_without_other_text_closes_without_auto_reply() {
     for (subject, text, is_queued, is_listed) in [
         ("Unsubscribe", "", false, true),
         ("", "STOP\n\nSent from my iPhone", false, true),
@@ -53,14 +53,14 @@ fn only_a_bare_opt_out_closes_without_auto_reply() {
 }
 
 #[test]
-fn survey_is_sent_once_and_a_comment_reopens() {
+fn survey_is_sent_once_and_a_comment_reopens_the_conversation() {
     for (text, score, reopens) in [
         ("5\n\nSent from my iPhone", Some(5), false),
         ("2\nWhere is my refund?", Some(2), true),
         ("2 items are missing", None, true),
     ] {
         let mut world = help_desk_world();
-        let id = customer_writes(&mut world, EMAIL, ANNA);
+        let id = receive_customer_message(&mut world, EMAIL, ANNA);
         resolve(&mut world, id, "Done");
         receive(&mut world, InboundMessage { conversation: Some(id), ..inbound(EMAIL, ANNA, text) });
         let row = row(&world, id);
@@ -75,7 +75,7 @@ fn survey_is_sent_once_and_a_comment_reopens() {
 #[test]
 fn late_sms_reply_includes_the_preceding_question() {
     let mut world = help_desk_world();
-    let first = customer_writes(&mut world, SMS, LEE);
+    let first = receive_customer_message(&mut world, SMS, LEE);
     assert!(!keywords::awaits_answer(&world.replica.rows, &row(&world, first)));
     resolve(&mut world, first, "Keep or cancel?");
     assert!(keywords::awaits_answer(&world.replica.rows, &row(&world, first)));

@@ -21,9 +21,9 @@ fn site_with_support_queue(change: impl FnOnce(&mut QueueSpec)) -> Site {
 #[test]
 fn agent_takes_one_call_or_three_chats() {
     let mut world = staffed_world(&["amy"]);
-    let chats = ["a", "b", "c"].map(|from| customer_writes(&mut world, CHAT, from));
+    let chats = ["a", "b", "c"].map(|from| receive_customer_message(&mut world, CHAT, from));
     let call = world.call("anonymous", "4008");
-    let fourth = customer_writes(&mut world, CHAT, "d");
+    let fourth = receive_customer_message(&mut world, CHAT, "d");
     assert_eq!(world.agent("amy"), AgentState::Talking);
     for id in chats {
         assert_eq!(world.offered_to(call), None);
@@ -41,9 +41,9 @@ fn agent_takes_one_call_or_three_chats() {
 #[test]
 fn chat_queued_behind_a_call_is_offered_when_caller_abandons() {
     let mut world = staffed_world(&["amy"]);
-    customer_writes(&mut world, CHAT, "a");
+    receive_customer_message(&mut world, CHAT, "a");
     let call = world.call("anonymous", "4008");
-    let second = customer_writes(&mut world, CHAT, "b");
+    let second = receive_customer_message(&mut world, CHAT, "b");
     world.caller_hangs_up(call);
     world.advance(1_000);
     assert_eq!(status(&world, second), "offered amy");
@@ -52,7 +52,8 @@ fn chat_queued_behind_a_call_is_offered_when_caller_abandons() {
 #[test]
 fn call_interrupts_email_and_withdraws_offers() {
     let mut world = staffed_world(&["amy"]);
-    let (mail, sms) = (customer_writes(&mut world, EMAIL, "a@example.org"), customer_writes(&mut world, SMS, LEE));
+    let (mail, sms) =
+        (receive_customer_message(&mut world, EMAIL, "a@example.org"), receive_customer_message(&mut world, SMS, LEE));
     act(&mut world, mail, "amy", Act::Accept);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
@@ -68,7 +69,7 @@ fn vip_mail_is_offered_first_and_needs_no_phone() {
     vip.fields.insert("email".to_owned(), "Lee@example.org".to_owned());
     put(&mut world, vip);
     configure(&mut world, with_accounts(site()));
-    let ids = ["a@example.org", "lee@EXAMPLE.org"].map(|from| customer_writes(&mut world, EMAIL, from));
+    let ids = ["a@example.org", "lee@EXAMPLE.org"].map(|from| receive_customer_message(&mut world, EMAIL, from));
     assert_eq!(
         ids.map(|id| world.state(|state| state.conversation_position(&state.conversations[&id]))),
         [Some(2), Some(1)]
@@ -82,12 +83,12 @@ fn vip_mail_is_offered_first_and_needs_no_phone() {
         (&explanation.winners[0], &explanation.excluded[0]),
         (&"bob".into(), &("amy".into(), Exclusion::Capacity))
     );
-    let visitor = customer_writes(&mut world, CHAT, "lee@example.org");
+    let visitor = receive_customer_message(&mut world, CHAT, "lee@example.org");
     assert_eq!(row(&world, visitor).customer, None);
 }
 
 #[test]
-fn skills_relaxation_and_temporary_assignments_apply() {
+fn conversation_routing_uses_skills_relaxation_and_temporary_assignments() {
     let mut world = World::with_agents(&["amy", "dan"]);
     configure(
         &mut world,
@@ -96,13 +97,14 @@ fn skills_relaxation_and_temporary_assignments_apply() {
             queue.relax = vec![RelaxStep { after_ms: 5_000, skills: Some(SkillRule::Always), ..RelaxStep::default() }];
         }),
     );
-    let first = customer_writes(&mut world, CHAT, "a");
+    let first = receive_customer_message(&mut world, CHAT, "a");
     assert_eq!(status(&world, first), "waiting skills");
-    // A message between the deadline and its tick must not lose the step.
+    // The relaxation step must still apply if a message arrives after its deadline but before the tick that processes
+    // it.
     world.now += 5_001;
-    customer_writes(&mut world, CHAT, "a");
+    receive_customer_message(&mut world, CHAT, "a");
     world.advance(0);
-    let second = customer_writes(&mut world, CHAT, "b");
+    let second = receive_customer_message(&mut world, CHAT, "b");
     world.propose(Command::AgentTemporaryAssignment {
         tenant: tenant(),
         agent: "dan".into(),
@@ -123,7 +125,7 @@ fn conversations_overflow_only_to_queues() {
             queue.treatment.max_wait = Some((5_000, Target::Queue("sales".into())));
         }),
     );
-    let ids = ["a", "b"].map(|from| customer_writes(&mut world, CHAT, from));
+    let ids = ["a", "b"].map(|from| receive_customer_message(&mut world, CHAT, from));
     assert_eq!(ids.map(|id| status(&world, id)), ["waiting nobody_at_work", "offered dan"]);
     world.advance(5_000);
     assert_eq!(status(&world, ids[0]), "offered dan");
@@ -137,7 +139,7 @@ fn backlog_is_released_when_business_hours_begin() {
     site.accounts.values_mut().for_each(|spec| (spec.hours, spec.auto_accept) = (Some("office".into()), true));
     site.agents.get_mut(&AgentId::from("amy")).expect("an agent").capacity.insert(Medium::Email, 100);
     hours::apply(&mut world, site, 1, vec![hours::open_times(2)]);
-    let ids: Vec<_> = (0..70).map(|_| customer_writes(&mut world, EMAIL, "a@example.org")).collect();
+    let ids: Vec<_> = (0..70).map(|_| receive_customer_message(&mut world, EMAIL, "a@example.org")).collect();
     assert_eq!(status(&world, ids[0]), "deferred closed_hours");
     world.advance(3_601_000);
     let counters = queue_counters(&world, Medium::Email, "support");
@@ -147,7 +149,7 @@ fn backlog_is_released_when_business_hours_begin() {
 #[test]
 fn missed_chat_offers_rotate_and_do_not_pause_calls() {
     let mut world = staffed_world(&["amy", "bob"]);
-    let id = customer_writes(&mut world, CHAT, "a");
+    let id = receive_customer_message(&mut world, CHAT, "a");
     for expected in ["offered amy", "offered bob", "offered amy", "offered bob", "waiting nobody_at_work"] {
         assert_eq!(status(&world, id), expected);
         world.advance(30_000);
@@ -161,7 +163,7 @@ fn missed_chat_offers_rotate_and_do_not_pause_calls() {
 #[test]
 fn sign_out_timeout_and_removal_requeue_but_pause_does_not() {
     let mut world = staffed_world(&["amy", "bob", "cat"]);
-    let id = customer_writes(&mut world, CHAT, "a");
+    let id = receive_customer_message(&mut world, CHAT, "a");
     act(&mut world, id, "amy", Act::Accept);
     world.act(Action::Pause { agent: "amy".into(), reason: String::new() });
     assert_eq!(status(&world, id), "active amy");
@@ -185,7 +187,7 @@ fn conversations_survive_queue_and_account_removal() {
     let (mut world, mut larger) = (staffed_world(&["amy"]), with_accounts(site()));
     larger.queues.insert("extra".into(), QueueSpec::default());
     configure(&mut world, larger);
-    let id = customer_writes(&mut world, SMS, LEE);
+    let id = receive_customer_message(&mut world, SMS, LEE);
     act(&mut world, id, "", Act::ToQueue("extra".into()));
     configure(&mut world, site());
     assert_eq!(status(&world, id), "deferred no_queue");

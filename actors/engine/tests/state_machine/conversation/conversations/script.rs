@@ -1,6 +1,8 @@
 //! Agent scripts on text channels.
 
-use super::{Act, CHAT, EMAIL, act, close, configure, customer_writes, row, staffed_world, try_act, with_accounts};
+use super::{
+    Act, CHAT, EMAIL, act, close, configure, receive_customer_message, row, staffed_world, try_act, with_accounts,
+};
 use crate::harness::site;
 
 fn answers(labels: &[&str]) -> Act {
@@ -8,12 +10,12 @@ fn answers(labels: &[&str]) -> Act {
 }
 
 #[test]
-fn only_the_handling_agent_stores_a_valid_path() {
+fn script_answers_must_be_valid_and_from_the_handling_agent() {
     let mut world = staffed_world(&["amy"]);
     let mut site = with_accounts(site());
     site.desktop.agent_scripts = [("order".to_owned(), crate::desktop::outcomes::agent_script())].into();
     configure(&mut world, site);
-    let id = customer_writes(&mut world, CHAT, "visitor");
+    let id = receive_customer_message(&mut world, CHAT, "visitor");
     act(&mut world, id, "amy", Act::Accept);
     act(&mut world, id, "amy", answers(&["known"]));
     act(&mut world, id, "amy", answers(&[]));
@@ -32,7 +34,7 @@ fn merge_into_closed_mail_keeps_queue_and_script_answers() {
     let (mut world, mut site) = (staffed_world(&["amy"]), with_accounts(site()));
     site.desktop.agent_scripts = [("order".to_owned(), crate::desktop::outcomes::agent_script())].into();
     configure(&mut world, site);
-    let [source, target] = [(); 2].map(|()| customer_writes(&mut world, EMAIL, "ann@example.org"));
+    let [source, target] = [(); 2].map(|()| receive_customer_message(&mut world, EMAIL, "ann@example.org"));
     act(&mut world, target, "", Act::ToQueue("sales".into()));
     act(&mut world, target, "", close());
     for action in [Act::Accept, answers(&["known"]), Act::Merge(target)] {

@@ -1,4 +1,4 @@
-//! Spam, imported history, and raw e-mail originals.
+//! Inbound e-mail that is stored without being routed (spam and imported history), and the raw originals of e-mails.
 
 use strowger_model::conversation::{Attachment, InboundRouting, MailImport};
 use strowger_model::ports::Table;
@@ -36,7 +36,7 @@ fn set_revision(world: &mut World, revision: u64) -> bool {
 }
 
 #[test]
-fn history_keeps_its_dates_and_has_no_side_effects() {
+fn imported_history_keeps_its_dates_and_has_no_side_effects() {
     let mut world = world_with_anna();
     assert!(set_revision(&mut world, 1));
     let [first, second] = [9_000, 5_000].map(|age| world.state(|state| TimeMs(state.meta.now.0 - age)));
@@ -69,7 +69,7 @@ fn imported_history_does_not_join_a_live_thread() {
 }
 
 #[test]
-fn spam_counts_only_once_it_is_recovered() {
+fn spam_is_counted_in_stats_only_after_moving_to_a_queue() {
     let mut world = world_with_anna();
     let id = receive(&mut world, InboundMessage { priority: 50, ..mail("STOP", InboundRouting::Spam) });
     assert_eq!(status(&world, id), "closed spam");

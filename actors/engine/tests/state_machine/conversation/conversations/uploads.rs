@@ -1,4 +1,4 @@
-//! Attachments whose content is a file outside the log.
+//! Uploaded attachments whose content is stored in a file instead of the replicated log.
 
 use strowger_model::conversation::Attachment;
 use strowger_model::ids::BlobId;
@@ -39,7 +39,8 @@ fn upload_is_usable_from_completion_until_expiry() {
     assert!(!complete(&mut world, &Attachment { bytes: 1, ..file.clone() }, None));
     assert!(complete(&mut world, &file, None) && was_woken(&world, &file));
     assert!(!complete(&mut world, &file, None), "the hash is final");
-    // An uploader that misses the reply aborts; the completed file must survive that.
+    // An uploader that does not receive the completion reply aborts the upload. That must not delete the completed
+    // file.
     commit(&mut world, Change::AbortUpload(file.id));
     let id = receive(&mut world, message);
     assert_eq!(row(&world, id).attachment_bytes, BYTES);
@@ -69,7 +70,7 @@ fn aborted_or_expired_reservation_cannot_be_completed() {
 fn files_count_against_the_size_limits() {
     let mut world = staffed_world(&[]);
     assert!(try_commit(&mut world, Change::ReserveUpload(BYTES + 1)).is_err());
-    let id = customer_writes(&mut world, EMAIL, "a@example.org");
+    let id = receive_customer_message(&mut world, EMAIL, "a@example.org");
     for total in (1..=CONVERSATION_BYTES / BYTES + 1).map(|count| count * BYTES) {
         let file = reserve(&mut world);
         assert_eq!(complete(&mut world, &file, Some(id)), total <= CONVERSATION_BYTES);

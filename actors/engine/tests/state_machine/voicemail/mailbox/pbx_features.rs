@@ -29,7 +29,7 @@ fn is_refused(world: &mut World, from: &str, to: &str) -> bool {
     matches!(world.invite_at(1, from, to), Reply::CallRefused { .. })
 }
 
-/// Enters DTMF as the call actor collects it.
+/// Feeds DTMF digits through a `DigitCollector`, as the call actor does, and submits each completed input.
 fn enter_digits(world: &mut World, call: CallId, digits: &str) {
     let mut collector = DigitCollector::default();
     for digit in digits.chars().filter_map(DtmfDigit::parse) {
@@ -128,7 +128,7 @@ fn voicemail_prefix_is_internal_and_shadows_no_number() {
 }
 
 #[test]
-fn kept_messages_outlast_retention_but_not_erasure() {
+fn saved_messages_are_exempt_from_retention_but_not_erasure() {
     let mut world = world();
     put(&mut world, profile("lee", &[CUSTOMER]));
     for from in [CUSTOMER, "1005", "1006"] {
@@ -149,7 +149,7 @@ fn kept_messages_outlast_retention_but_not_erasure() {
 }
 
 #[test]
-fn message_is_kept_and_released_by_command() {
+fn keep_command_sets_and_clears_the_saved_flag() {
     let mut world = world();
     leave_message(&mut world, "1005", "1002", 3_000);
     let stored = |world: &World| world.state(|state| state.messages.values().next().cloned()).expect("a message");
@@ -273,7 +273,7 @@ fn members_get_the_mwi_and_messages_of_a_shared_mailbox() {
 }
 
 #[test]
-fn silence_causes_no_message_email_callback_or_contact() {
+fn silent_message_creates_no_voicemail_email_or_callback() {
     for hangs_up in [true, false] {
         let mut world = World::with_site(site_with("support", |spec| spec.email = Some("a@example.com".into())));
         put(&mut world, profile("lee", &[CUSTOMER]));

@@ -74,7 +74,7 @@ fn fcr_counts_repeats_for_the_same_reason_within_the_window() {
         (2, BEN, "repair/noise"),
         (3, UNKNOWN_CALLER, "question"),
         (47, UNKNOWN_CALLER, "question"),
-        // Exactly seven days later, and an hour too late.
+        // Ann calls again after exactly seven days, and Ben an hour outside that window.
         (168, ANN, "repair/leak"),
         (170, BEN, "repair/leak"),
     ] {
@@ -109,10 +109,10 @@ fn nps_and_csat_ignore_missing_and_invalid_answers() {
 }
 
 #[test]
-fn reasons_take_the_product_from_the_case_call_or_last_purchase() {
+fn call_reason_report_takes_product_from_case_call_or_purchase() {
     let mut centre = Centre::new(site());
     for purchase in ["product=old date=2020-01-01", "product=owned date=2026-09-22", "product=later date=2026-09-23"] {
-        centre.record("purchase", &format!("customer=ann {purchase}"));
+        centre.add_record("purchase", &format!("customer=ann {purchase}"));
     }
     centre.handle_call("amy", ANN, "repair/leak", "");
     centre.handle_call("amy", ANN, "repair/noise", "");
@@ -142,7 +142,7 @@ fn purchase_is_credited_once_to_preceding_sale() {
         "date=2026-09-30 price=30",
         "date=2026-10-01 price=1000",
     ] {
-        centre.record("purchase", &format!("customer=ann {purchase}"));
+        centre.add_record("purchase", &format!("customer=ann {purchase}"));
     }
     centre.handle_call("amy", ANN, "order", "");
     centre.handle_call("amy", UNKNOWN_CALLER, "order", "amount=49.5");

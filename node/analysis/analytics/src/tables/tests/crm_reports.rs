@@ -16,7 +16,8 @@ use crate::tables::dependents;
 #[test]
 fn churn_counts_buyers_who_have_lapsed_within_the_year() {
     let mut centre = Centre::new(site());
-    // Active on 2026-09-23 means a purchase since 2024-09-23; a year earlier, since 2023-09-24.
+    // A customer counts as active on 2026-09-23 with a purchase since 2024-09-23, and as active a year earlier with one
+    // since 2023-09-24.
     for (id, region, dates) in [
         ("at-risk", "north", "2024-09-23"),
         ("lapsed", "north", "2024-09-22 2026-09-24"),
@@ -25,9 +26,9 @@ fn churn_counts_buyers_who_have_lapsed_within_the_year() {
         ("lapsed-first", "south", "2023-09-24"),
         ("long-gone", "south", "2023-09-23"),
     ] {
-        centre.customer(id, "", &format!("region={region}"));
+        centre.add_customer(id, "", &format!("region={region}"));
         for date in dates.split(' ') {
-            centre.record("purchase", &format!("customer={id} date={date}"));
+            centre.add_record("purchase", &format!("customer={id} date={date}"));
         }
     }
     assert_eq!(centre.report("churn-by-segment"), ["(all)|4|2|50|3|1", "(none)|1|1|100|0|0", "north|3|1|33.3|3|1"]);
@@ -75,7 +76,7 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
         ("purchase", "dealer=D2 date=2026-09-23 product=HP price=70"),
         ("purchase", "date=2026-09-23 price=1000"),
     ] {
-        centre.record(kind, pairs);
+        centre.add_record(kind, pairs);
     }
     assert_eq!(centre.report("station-scorecard"), ["S1|北站|3|1|1|25|2|89.5", "S2||0|0|||1|40"]);
     assert_eq!(centre.report("station-billing"), ["S1|Warranty repair|2|89.5", "S2|Chargeable repair|1|40"]);
@@ -86,9 +87,9 @@ fn stations_and_dealers_are_scored_from_cases_and_billed_from_records() {
 #[test]
 fn completeness_scores_the_declared_fields() {
     let mut centre = Centre::new(site());
-    centre.customer("cal", "", "undeclared=1");
-    centre.record("purchase", "date=2026-01-01 price=1");
-    centre.record("station", "name=Nord");
+    centre.add_customer("cal", "", "undeclared=1");
+    centre.add_record("purchase", "date=2026-01-01 price=1");
+    centre.add_record("station", "name=Nord");
     assert_eq!(
         centre.report("record-completeness"),
         ["customer|3|1|66.7|25", "purchase|1|0|40|40", "station|1|1|100|100"]

@@ -1,5 +1,5 @@
-//! Scenarios run on the real state machine. Expected values are derived from the scenario or read from the statistics,
-//! never from SQL.
+//! Tests of the reporting tables, using scenarios that run on the real state machine. Expected values are derived from
+//! the scenario or read from the statistics, never from SQL.
 
 mod contact_reports;
 mod crm_reports;
@@ -96,8 +96,8 @@ impl Centre {
     fn new(site: Site) -> Self {
         let mut centre = Self(World::with_site(site));
         centre.skip_to(0);
-        centre.customer("ann", ANN, "region=north city=哈尔滨");
-        centre.customer("ben", BEN, "region=south");
+        centre.add_customer("ann", ANN, "region=north city=哈尔滨");
+        centre.add_customer("ben", BEN, "region=south");
         centre
     }
 
@@ -127,7 +127,7 @@ impl Centre {
         self.commit(Command::Crm { id: String::new(), tenant: tenant(), change })
     }
 
-    fn customer(&mut self, id: &str, number: &str, pairs: &str) {
+    fn add_customer(&mut self, id: &str, number: &str, pairs: &str) {
         let profile = Profile {
             id: id.into(),
             name: id.to_uppercase(),
@@ -141,7 +141,7 @@ impl Centre {
         self.crm(CrmChange::Put { profile, expected: Some(0) });
     }
 
-    fn record(&mut self, kind: &str, pairs: &str) {
+    fn add_record(&mut self, kind: &str, pairs: &str) {
         let mut fields = fields(pairs);
         let content = RecordContent {
             kind: kind.into(),

@@ -1,4 +1,4 @@
-//! The tables agree with their declarations and with the statistics, and follow merges.
+//! Checks that the reporting tables match their declarations and the statistics, and reflect customer merges.
 
 use strowger_kit::world::held;
 use strowger_model::conversation::{
@@ -11,7 +11,8 @@ use strowger_model::site::AccountSpec;
 use super::*;
 use crate::tables::{Projector, SOURCES, Type, Value, dependents, is_projected};
 
-/// PostgreSQL rejects a value of another type, which SQLite would store.
+/// Asserts that every projected value has its column's declared type. SQLite would store a mismatch, but PostgreSQL
+/// rejects it.
 pub(super) fn assert_declared_types(centre: &Centre) {
     let (projector, rows) = (Projector::new(&site()), &centre.0.replica.rows);
     for source in SOURCES {
@@ -100,7 +101,7 @@ fn agent_states_expire_with_the_cdrs() {
 }
 
 #[test]
-fn a_closed_conversation_follows_a_merge_and_its_reversal() {
+fn closed_conversation_reflects_customer_merge_and_unmerge() {
     let mut site = site();
     site.accounts.insert("sms:main".into(), AccountSpec { queue: "support".into(), ..AccountSpec::new(Medium::Sms) });
     let mut centre = Centre::new(site);
@@ -134,7 +135,7 @@ fn a_closed_conversation_follows_a_merge_and_its_reversal() {
         .sum()
     };
     assert_eq!(selected(&centre), 1);
-    centre.customer("ben", "", "");
+    centre.add_customer("ben", "", "");
     assert_eq!(centre.query(sql), ["ben||ben"]);
     assert_eq!(selected(&centre), 1);
 }

@@ -1,4 +1,5 @@
-//! Client administrator permissions beyond a supervisor's: objects whose `client` key names that client.
+//! Additional permissions of a client administrator, who can also edit the objects whose `client` key names their
+//! client.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,8 @@ use super::{Editor, forbidden};
 use crate::edit::{Draft, Files, Objects, Values, schema, string};
 use crate::limits;
 
-/// The sections and their editable keys. Without `inside`, a webhook cannot reach the provider's network.
+/// The sections that a client administrator may edit, with their editable keys. A webhook's `inside` key is excluded,
+/// so that a client cannot reach the provider's internal network.
 const OWNED: [(&str, &[&str]); 5] = [
     ("scorecard", &["title", "pass_percent", "agent_playback", "criteria"]),
     ("outcome", &["case"]),
@@ -49,7 +51,7 @@ impl Editor {
         self.client.as_ref().filter(|_| self.is_client_admin && OWNED.iter().any(|(name, _)| *name == section))
     }
 
-    /// A client administrator may omit the `CLIENT:` prefix of an outcome.
+    /// Adds the `CLIENT:` prefix to an outcome name, since a client administrator may omit it.
     pub(super) fn qualified_name(&self, section: &str, name: &str) -> String {
         match self.administered_client(section) {
             Some(client) if section == "outcome" && !name.starts_with(&format!("{client}:")) => {
@@ -98,7 +100,7 @@ pub(super) fn can_set(section: &str, key: &str) -> bool {
     (section, key) == ("queue", "script") || OWNED.iter().any(|(name, keys)| *name == section && keys.contains(&key))
 }
 
-/// An FAQ is named after its client.
+/// Whether an object belongs to `client`. An FAQ's name is that of its client; other objects have a `client` key.
 pub(super) fn is_owned(client: &ClientName, section: &str, name: &str, values: &Values) -> bool {
     let owner = if section == "faq" { Some(name) } else { string(values, "client") };
     owner == Some(client.as_str())
@@ -111,7 +113,7 @@ pub(super) fn check_section(
     section: &str,
     (old, new): (Option<&Objects>, Option<&Objects>),
 ) -> Result<(), OperatorError> {
-    let ((old, old_foreign), (new, new_foreign)) = (split(client, old), split(client, new));
+    let ((old, old_foreign), (new, new_foreign)) = (partition_by_owner(client, old), partition_by_owner(client, new));
     if old_foreign != new_foreign {
         return Err(forbidden(&format!("change this {section}")));
     }
@@ -131,15 +133,15 @@ pub(super) fn check_section(
     }
 }
 
-/// The client's objects and all others, in file order.
-fn split<'o>(client: &ClientName, objects: Option<&'o Objects>) -> (Vec<&'o Values>, Vec<&'o Values>) {
+/// Partitions objects into the client's own and all others, preserving file order.
+fn partition_by_owner<'o>(client: &ClientName, objects: Option<&'o Objects>) -> (Vec<&'o Values>, Vec<&'o Values>) {
     (0_usize..)
         .map_while(|index| objects?.get(&index.to_string()))
         .partition(|values| string(values, "client") == Some(client.as_str()))
 }
 
-/// True for a plain file name in the client's directory. A value with whitespace is trimmed later, and would then
-/// name an upload that was not renamed.
+/// True for a plain file name in the client's directory. Whitespace is rejected because values are trimmed later, and
+/// the trimmed path could name an upload that bypassed [`Editor::confine_uploads`].
 fn is_confined(client: &ClientName, path: &str) -> bool {
     path.strip_prefix(&directory(client)).is_some_and(|name| {
         name.starts_with(|first: char| first.is_ascii_alphanumeric())

@@ -2,7 +2,7 @@
 
 use strowger_model::call::LegRole;
 
-use super::{Transition, agent_event, channels_not_in, dial_status, emit_application, set_variable};
+use super::{Transition, agent_event, channels_not_in, dial_status, emit_application, emit_var_set};
 use crate::ami::channel::{Channel, ChannelState, live_channels};
 use crate::ami::events::Events;
 use crate::ami::filter::Class;
@@ -13,23 +13,23 @@ pub(super) fn begin_dial(channel: Channel<'_>, events: &mut Events) {
     if caller.is_some() {
         // A trunk has no caller ID until it is dialled.
         if !channel.is_internal() {
-            new_caller_id(fresh, events);
+            emit_new_caller_id(fresh, events);
         }
         events.add_for(Class::Call, "NewConnectedLine", fresh);
     }
     events.end_setup(channel.call.id);
-    // Queue() dials a member's interface.
+    // Asterisk's Queue() dials a member's full interface, so its dial string has a technology prefix.
     let technology = agent_event("AgentCalled", fresh, events).map_or("", |_| "PJSIP/");
     dial_event("DialBegin", caller, fresh, events)
         .put("DialString", format_args!("{technology}{}", channel.dial_string()));
-    // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
+    // A 180 Ringing response is not replicated, so a channel is reported as ringing as soon as its INVITE is sent.
     let ringing = channel.with_state(ChannelState::Ringing);
     events.add_for(Class::Call, "Newstate", ringing);
     dial_event("DialState", caller, ringing, events).put("DialStatus", "RINGING");
 }
 
-/// One Dial() rings all of the new channels.
-pub(super) fn dial_application(new: &[Channel<'_>], events: &mut Events) {
+/// Emits a single Dial() application event that lists all newly dialled channels other than queue members.
+pub(super) fn emit_dial_application(new: &[Channel<'_>], events: &mut Events) {
     let dialled = || new.iter().filter(|channel| !is_queue_member(**channel) && channel.dialled_by().is_some());
     if let Some(caller) = dialled().find_map(|channel| channel.dialled_by()) {
         let targets: Vec<String> = dialled().map(|channel| format!("PJSIP/{}", channel.dial_string())).collect();
@@ -49,7 +49,7 @@ impl<'u> Transition<'u> {
             && !self.continuing().any(Channel::is_ringing)
             && let Some(caller) = self.caller_of(last)
         {
-            set_variable(caller, "DIALSTATUS", dial_status(last), events);
+            emit_var_set(caller, "DIALSTATUS", dial_status(last), events);
         }
     }
 
@@ -58,7 +58,7 @@ impl<'u> Transition<'u> {
         if status == "ANSWER" {
             events.add_for(Class::Call, "Newstate", channel);
             if let Some(caller) = caller.filter(|_| !is_queue_member(channel)) {
-                set_variable(caller, "DIALSTATUS", status, events);
+                emit_var_set(caller, "DIALSTATUS", status, events);
             }
         }
         dial_event("DialEnd", caller, channel, events).put("DialStatus", status);
@@ -69,7 +69,7 @@ impl<'u> Transition<'u> {
         }
     }
 
-    /// The caller keeps its state, since it is answered only after the DialEnd.
+    /// The channel that dialled `channel`, in its previous state, because the caller is answered only after DialEnd.
     fn caller_of(&self, channel: Channel<'u>) -> Option<Channel<'u>> {
         let old = self.previous(channel).unwrap_or(channel).dialled_by()?;
         Some(self.current(old).with_state(old.state))
@@ -86,10 +86,10 @@ impl<'u> Transition<'u> {
             channels_not_in(&self.old_bridge, &self.new_bridge).iter().any(|channel| channel.leg.id == caller.leg.id);
         let answered_at = callee.row.answered_at.filter(|_| has_left)?;
         for (name, since) in [("ANSWEREDTIME", answered_at), ("DIALEDTIME", caller.leg.started_at)] {
-            set_variable(caller, name, self.at.since(since) / 1_000, events);
+            emit_var_set(caller, name, self.at.since(since) / 1_000, events);
         }
         if !is_queue_member(callee) {
-            set_variable(caller, "DIALSTATUS", "ANSWER", events);
+            emit_var_set(caller, "DIALSTATUS", "ANSWER", events);
         }
         Some(())
     }
@@ -102,10 +102,10 @@ impl<'u> Transition<'u> {
                 None => channel.unconnected(),
             };
             if (&old.leg.number, &old.leg.name) != (&channel.leg.number, &channel.leg.name) {
-                new_caller_id(channel, events);
+                emit_new_caller_id(channel, events);
             }
             if old.account_code() != channel.account_code() {
-                new_account_code(channel, old.account_code(), events);
+                emit_new_account_code(channel, old.account_code(), events);
             }
             if old.connected_line() != channel.connected_line() {
                 events.add_for(Class::Call, "NewConnectedLine", channel);
@@ -114,11 +114,11 @@ impl<'u> Transition<'u> {
     }
 }
 
-pub(super) fn new_account_code(channel: Channel<'_>, old: &str, events: &mut Events) {
+pub(super) fn emit_new_account_code(channel: Channel<'_>, old: &str, events: &mut Events) {
     events.add_for(Class::Call, "NewAccountCode", channel).put("OldAccountCode", old);
 }
 
-fn new_caller_id(channel: Channel<'_>, events: &mut Events) {
+fn emit_new_caller_id(channel: Channel<'_>, events: &mut Events) {
     let is_withheld = channel.row.hidden || channel.row.role == LegRole::Caller && channel.call.row.from.hidden;
     let presentation = match is_withheld {
         true => "32 (Presentation Prohibited, Not Screened)",

@@ -61,7 +61,10 @@ async fn store(
     let _permit = UPLOADS.acquire().await;
     let bytes = to_bytes(body, ATTACHMENT_BYTES).await;
     let bytes = bytes.map_err(|_| {
-        conversation::too_large(format!("the attachment exceeds {} MiB, or is incomplete", ATTACHMENT_BYTES >> 20))
+        conversation::message_too_large_error(format!(
+            "the attachment exceeds {} MiB, or is incomplete",
+            ATTACHMENT_BYTES >> 20
+        ))
     })?;
     let stored = reader.upload(id, &file.name, &media_type, bytes).await?;
     Ok(Json(view::conversation::attachment(&stored)))

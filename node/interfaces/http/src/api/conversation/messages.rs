@@ -138,7 +138,7 @@ pub async fn start(
     Ok(Json(reader.render_message(reader.send(outbound).await?)))
 }
 
-/// Finds a sending account by id, with the first of its queues that the principal works for.
+/// Finds a sending account by id, and returns it with the first of its queues that the principal serves.
 fn sending_account(reader: &Reader, site: &Site, name: &str) -> Result<(AccountId, QueueName), ApiError> {
     let usable: Vec<_> = site
         .accounts
@@ -208,7 +208,7 @@ fn dedup_key(principal: &Principal, id: Option<String>) -> Option<String> {
     non_blank(id).map(|id| format!("{}\n{id}", author(principal)))
 }
 
-/// Attachment ownership is checked in `apply`.
+/// Builds the message content. Attachment ownership is checked later, by the state machine's `apply`.
 fn build_content(
     reader: &Reader,
     text: String,
@@ -216,7 +216,10 @@ fn build_content(
     envelope: MailEnvelope,
 ) -> Result<MessageContent, ApiError> {
     if ids.len() > ATTACHMENTS {
-        return Err(conversation::too_large(format!("{} attachments exceed the limit of {ATTACHMENTS}", ids.len())));
+        return Err(conversation::message_too_large_error(format!(
+            "{} attachments exceed the limit of {ATTACHMENTS}",
+            ids.len()
+        )));
     }
     let mut content = MessageContent::text(text);
     *content.envelope = envelope;

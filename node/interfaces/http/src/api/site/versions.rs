@@ -29,7 +29,7 @@ use strowger_service::idempotency;
 use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::{Principal, set_audit_target};
-use strowger_service::site::inactive_level;
+use strowger_service::site::inactive_level_error;
 use strowger_service::{NodeContext, tenant};
 use strowger_site as site;
 use strowger_site::diff::{self, Difference, difference};
@@ -80,7 +80,8 @@ pub(crate) struct SiteSubmission {
     pub(crate) base: u64,
     pub(crate) dry_run: bool,
     pub(crate) missing_secrets: files::MissingSecretFiles,
-    /// An edit's diff is short enough for the audit log.
+    /// True for an object edit, as opposed to a file upload. An edit's diff is short enough to be recorded in the audit
+    /// log.
     pub(crate) is_edit: bool,
 }
 
@@ -92,10 +93,10 @@ pub(crate) async fn submit(
 ) -> JsonResult<api::SiteChange> {
     let SiteSubmission { file, base, dry_run, missing_secrets, is_edit } = submission;
     require_single_tenant(context, &parsed.site.tenant)?;
-    // Level 2 keys are checked by value, in `activate`.
+    // Keys of feature level 2 are not checked here: `activate` checks their values instead.
     let active_level = context.state.read().meta.feature_level.max(2);
     if let Some(key) = parsed.newest_key.as_ref().filter(|key| key.level > active_level) {
-        let error = inactive_level(&format!("`{}`", key.name), key.level);
+        let error = inactive_level_error(&format!("`{}`", key.name), key.level);
         return Err(ApiError(error.at(key.location.clone())));
     }
     if active_level < 3 {
@@ -133,7 +134,8 @@ pub(crate) async fn submit(
     apply(context, plan, parsed.site, parsed.text, secrets, generated).await
 }
 
-/// These values are defaults for absent keys, so they must not make a site require level 3.
+/// Clears the level 3 defaults that the parser fills in for absent keys, so that they do not make the site require
+/// feature level 3.
 fn clear_level_3_defaults(site: &mut Site) {
     for campaign in site.records.campaigns.values_mut() {
         campaign.has_default_delays = false;
@@ -186,8 +188,8 @@ fn active_row(context: &NodeContext, new: &Site) -> Option<Arc<SiteRow>> {
     context.state.read().sites.get(&new.tenant).cloned()
 }
 
-/// The active version and the extensions imported into it. A change is computed from both, so it is rejected if the
-/// version has changed by commit time.
+/// The active version and the extensions imported into it. A change is computed from both, so it is rejected if another
+/// version is active by the time it commits.
 pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::ImportedExtensions) {
     let row = context.state.read().first_site().cloned();
     row.map_or_else(Default::default, |row| (row.version, site::import::imported_extensions(&row.site, &row.text)))
@@ -403,7 +405,8 @@ pub(crate) async fn apply(
     activate(context, plan, site, text, secrets, generated).await
 }
 
-/// Like [`apply`], for requests with a different response type.
+/// Commits a site as [`apply`] does, but does not prepare the idempotent response. For requests with a different
+/// response type.
 pub(crate) async fn activate(
     context: &NodeContext,
     plan: SitePlan,
@@ -428,7 +431,7 @@ pub(crate) async fn activate(
     };
     let has_level_2 = context.has_level(2);
     if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
-        return Err(ApiError(inactive_level(key, 2)));
+        return Err(ApiError(inactive_level_error(key, 2)));
     }
     let command = match plan.rollback {
         Some(version) if has_level_2 => Command::SiteRollback { site, version },

@@ -1,4 +1,4 @@
-//! Scheduled agents against the forecast requirement.
+//! Compares the number of scheduled agents with the forecast requirement.
 //!
 //! Queues that share agents are staffed as one pool: rounding up per queue would overstaff, and count agents twice.
 
@@ -25,8 +25,9 @@ impl Planner<'_> {
         for pool in self.pools().iter().filter(|pool| queue.as_ref().is_none_or(|queue| pool.contains(queue))) {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
             let demand = self.demand(pool, period, ForecastMode::Full);
-            let note =
-                demand.as_ref().map_or_else(|ApiError(error)| format!("{}; {}", error.what, error.next), parameters);
+            let note = demand
+                .as_ref()
+                .map_or_else(|ApiError(error)| format!("{}; {}", error.what, error.next), describe_parameters);
             coverage.notes.push(format!("{}: {note}", queues.join(", ")));
             let entries = self.members(pool).filter_map(|agent| schedule.get(agent)).flatten();
             let work = work_by_interval(entries, period, INTERVAL_MS);
@@ -66,7 +67,7 @@ impl Planner<'_> {
     }
 }
 
-fn parameters(demand: &Demand) -> String {
+fn describe_parameters(demand: &Demand) -> String {
     let load = demand.load;
     let model =
         load.patience_s.map_or_else(|| "Erlang C".to_owned(), |patience| format!("Erlang A, patience {patience:.0} s"));

@@ -35,7 +35,7 @@ impl AccessScope {
         match self {
             Self::Extension(_) => false,
             Self::Agent(agent_id, _) => field("agent") == Some(agent_id.as_str()),
-            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
+            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads_agent(agent)) => true,
             Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
             Self::Client(client) => {
                 let open = entity.parse().ok().and_then(|id: InteractionId| state.conversations.get(&id));

@@ -1,7 +1,8 @@
-//! Access to the history of names whose ownership has changed.
+//! Access to historical rows after a name, such as a queue name or agent id, has changed owner or been reused.
 //!
-//! A client sees a name's rows from the periods during which it owned the name. Queue and agent scopes see those of the
-//! current entity and ownership generation, plus any generation that they had access to at the time.
+//! A client sees a name's rows only from the periods during which it owned the name. A queue or agent scope sees the
+//! rows of the current entity under its current ownership, plus those from any earlier ownership during which the scope
+//! already had access.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +31,7 @@ use crate::limits;
 /// Maximum leads scanned for an agent whose list may start with a predecessor's leads.
 const LEADS_READ_MAX: usize = 1_000;
 
-/// What a scope needs to evaluate a history row without the state.
+/// The data that a scope needs to decide on a historical row without reading the state.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct HistoryAccess {
     ownership_history: Arc<OwnershipHistory>,
@@ -41,8 +42,8 @@ pub struct HistoryAccess {
     pub(super) teams: Option<super::TeamLeadScope>,
     /// The client that controls an agent's login.
     login_client: Option<ClientName>,
-    /// The scopes that could have used an agent's login, each from an id onwards. Older rows must be in their scope
-    /// too.
+    /// The scopes of those who could have taken over an agent's login: its inviter and its client. Each is paired with
+    /// the id at which it gained that ability. Rows older than that id are visible only if they are also in that scope.
     login_admin_scopes: Vec<(u64, AccessScope)>,
 }
 
@@ -69,8 +70,8 @@ pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
     user.map_or(token.id.0, UserRow::grant_id)
 }
 
-/// Maps an event key into the id space, just before the ids of its log entry, so that the events of a site change
-/// belong to the ownership periods that it ends.
+/// Converts an event key to a row id just below the ids of its log entry. The events of a site change thus fall into
+/// the ownership periods that the change ends.
 pub fn event_id(key: &[u8]) -> u64 {
     event_position(key).map_or(0, |(index, _)| mint(index, 0).saturating_sub(1))
 }
@@ -94,12 +95,13 @@ impl ClientScope {
 }
 
 impl AccessScope {
-    /// The scope of queues that were granted at id `issued`, without names that were reused since.
+    /// The scope for queues that were granted at id `issued`. Queues whose names have since been reused are excluded.
     pub(super) fn queue_scope(state: &State, granted: &BTreeSet<QueueName>, issued: u64) -> Self {
         let mut history = HistoryAccess::new(state);
         let (ownership_history, mut queues) = (&history.ownership_history, granted.clone());
         queues.retain(|queue| ownership_history.is_same_entity(NameKind::Queue, queue.as_str(), issued));
-        // Rounded down, so that equivalent scopes are equal and share cached responses.
+        // Round `issued` down to the last ownership change, so that equivalent scopes compare equal and share cached
+        // responses.
         let periods = queues.iter().flat_map(|queue| ownership_history.periods(NameKind::Queue, queue.as_str()));
         let ends = periods.filter_map(|period| Some(period.until?.first_id));
         history.issued = ends.filter(|end| *end <= issued).max().unwrap_or(0);
@@ -146,7 +148,8 @@ impl AccessScope {
                 self.periods(kind, name).iter().filter(|period| period.outlasts(history.issued));
             accessible_periods.any(|accessible| accessible.generation == period.generation)
         };
-        // A campaign with a call list returns only to its own queue and client, and resumes the list.
+        // A re-created campaign may see its earlier periods: if it has a call list, it can only be re-created for the
+        // same queue and client, and it resumes that list.
         (is_same_entity || kind == NameKind::Campaign)
             && match (self, kind) {
                 (Self::Client(client_scope), NameKind::Queue | NameKind::Agent | NameKind::Campaign) => {
@@ -180,15 +183,15 @@ impl AccessScope {
         })
     }
 
-    /// True if a subject's interval statistics are in scope. A client keeps its per-client counters for its former
-    /// queues.
+    /// True if a subject's interval statistics are in scope. A client can still view its own counters for queues that
+    /// it used to own.
     pub fn can_view_intervals(&self, state: &State, grouping: StatsGrouping, name: &str) -> bool {
         let has_counters = |queue: &str| {
             self.client_counters(&Subject::Queue(queue.into())).is_some_and(|counters| counters.has_history())
         };
         self.can_view_stats(state, grouping, name)
             || grouping == StatsGrouping::Queue && has_counters(name)
-            || grouping == StatsGrouping::Channel && has_counters(channels::owner(name))
+            || grouping == StatsGrouping::Channel && has_counters(channels::queue_or_agent_name(name))
     }
 
     /// True if a queue is in scope for the row with this id.
@@ -196,7 +199,7 @@ impl AccessScope {
         self.has_queue(queue) && self.can_view_name_at_id(NameKind::Queue, queue.as_str(), id)
     }
 
-    /// True if an agent's extension was theirs alone for the row with this id.
+    /// True if the extension belonged only to this agent when the row with this id was created.
     pub fn had_extension(&self, extension: &Extension, id: u64) -> bool {
         let Self::Agent(agent_id, history) = self else {
             return false;
@@ -217,7 +220,8 @@ impl AccessScope {
             && self.login_admins_can_view(id, is_in_scope)
     }
 
-    /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
+    /// False if an agent's previous call is hidden from the agent's login. A call in wrap-up counts as current work,
+    /// and is always visible.
     pub fn can_view_last_call(&self, state: &State, agent: &AgentRow) -> bool {
         let is_past = matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
         agent.desktop.last.as_ref().filter(|_| is_past).is_none_or(|last| {

@@ -134,7 +134,7 @@ impl AccessScope {
                     None => Self::queue_scope(state, queues, history.issued),
                 }
             }
-            // The token of a replaced agent is revoked.
+            // These need no refresh: if an agent is replaced, their token is revoked.
             Self::Everything | Self::Agent(..) | Self::Extension(_) => {}
         }
     }
@@ -234,10 +234,13 @@ impl AccessScope {
         match grouping {
             StatsGrouping::Queue => self.monitors_queue(name),
             StatsGrouping::Agent => self.can_view(state, ScopedResource::Agent(name)),
-            StatsGrouping::Channel => self.monitors_queue(strowger_analytics::statistics::channels::owner(name)),
-            StatsGrouping::AgentChannel => {
-                self.can_view(state, ScopedResource::Agent(strowger_analytics::statistics::channels::owner(name)))
+            StatsGrouping::Channel => {
+                self.monitors_queue(strowger_analytics::statistics::channels::queue_or_agent_name(name))
             }
+            StatsGrouping::AgentChannel => self.can_view(
+                state,
+                ScopedResource::Agent(strowger_analytics::statistics::channels::queue_or_agent_name(name)),
+            ),
             StatsGrouping::Client if self.is_client_scope() => {
                 matches!(self, Self::Client(client_scope) if client_scope.name.as_str() == name)
             }
@@ -274,7 +277,7 @@ impl AccessScope {
             code::TARGET_BREACHED => {
                 state.targets.values().any(|row| row.name == about && self.can_view_target_check(state, row))
             }
-            // A shared finding may outlive its call, whose scope is then unknown.
+            // A cached finding may outlive its call. It is then hidden, since the call's scope is unknown.
             code::VIP_WAITING => {
                 about.parse().ok().and_then(|id| state.calls.get(&id)).is_some_and(|call| self.has_call(state, call))
             }
@@ -311,7 +314,9 @@ impl AccessScope {
     fn can_view_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(..) if self.teams().is_some() => attribution.agents().any(|agent| self.leads_at(agent, id)),
+            Self::Queues(..) if self.teams().is_some() => {
+                attribution.agents().any(|agent| self.leads_agent_at(agent, id))
+            }
             Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
             Self::Client(client_scope) => client_scope.owned_row(id, attribution.client, attribution.routed_queues()),
             Self::Extension(_) => false,
@@ -334,7 +339,7 @@ impl AccessScope {
             Self::Everything => true,
             Self::Queues(..) if self.teams().is_some() => {
                 attribution.agents().next().is_some()
-                    && attribution.agents().all(|agent| self.leads_at(agent, row.call.0))
+                    && attribution.agents().all(|agent| self.leads_agent_at(agent, row.call.0))
             }
             Self::Queues(..) => {
                 attribution.queue().is_some()
@@ -355,7 +360,7 @@ impl AccessScope {
     pub fn can_view_training(&self, call: CallId, training: &strowger_model::training::Training) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(..) if self.leads_at(&training.agent, call.0) => true,
+            Self::Queues(..) if self.leads_agent_at(&training.agent, call.0) => true,
             Self::Queues(..) => training.queues.iter().any(|queue| self.had_queue(queue, call.0)),
             Self::Client(_) | Self::Extension(_) => false,
             Self::Agent(agent_id, _) => {
@@ -434,7 +439,7 @@ impl AccessScope {
             let attribution = state.live_attribution(call);
             if self.teams().is_some() {
                 let handler = call.agent.as_ref().or(attribution.agents().last());
-                return !call.is_waiting() && handler.is_some_and(|agent| self.leads(agent.as_str()));
+                return !call.is_waiting() && handler.is_some_and(|agent| self.leads_agent(agent.as_str()));
             }
             if let Self::Client(client_scope) = self {
                 return client_scope.owns_call(attribution.client, attribution.routed_queues());
@@ -531,7 +536,8 @@ pub struct EventScopeFilter {
     scope: AccessScope,
     /// The name of the subscriber's token, which sees the outcomes of its own commands.
     author: String,
-    /// The first ID at which that name belonged to the subscriber.
+    /// The first ID allocated after the subscriber acquired that token name. Earlier commands belong to a previous
+    /// holder of the name.
     author_since: u64,
     /// True if events about customers are hidden.
     redacts_customers: bool,
@@ -558,8 +564,8 @@ impl EventScopeFilter {
         self.scope.is_unrestricted() && !self.redacts_customers
     }
 
-    /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
-    /// every client.
+    /// Removes an event's author if that token belongs to another client. This can happen because any command may
+    /// trigger due work, such as an offer, for every client.
     pub fn without_foreign_author(&self, state: &State, mut event: EventRow) -> EventRow {
         let Some(client) = self.scope.login_client() else {
             return event;
@@ -579,8 +585,8 @@ impl EventScopeFilter {
         self.scope = scope;
     }
 
-    /// The call whose CDR must be checked with [`EventScopeFilter::can_view_with_cdr`] once it has ended, since only
-    /// the CDR lists all the clients it belonged to.
+    /// For a client's subscriber, the call that an event refers to. Once that call has ended, check the event with
+    /// [`EventScopeFilter::can_view_with_cdr`], since only the CDR lists all the clients that the call belonged to.
     pub fn call_needing_cdr(&self, event: &EventRow) -> Option<CallId> {
         let needs_cdr = self.scope.is_client_scope() && event.kind.starts_with("call.");
         needs_cdr.then(|| event.entity.parse().ok()).flatten()
@@ -621,7 +627,8 @@ impl EventScopeFilter {
         self.redacts_customers && is_customer_event
     }
 
-    /// True unless the event with this id concerns another owner of a name.
+    /// True unless the event dates from a period in which its agent, queue or client name belonged to a different
+    /// owner.
     fn is_in_ownership_period(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
         let text = |name: &str| event.text(name);

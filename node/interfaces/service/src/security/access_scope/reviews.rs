@@ -29,7 +29,7 @@ impl AccessScope {
         let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {
             Self::Everything => true,
-            Self::Queues(..) if self.leads_at(&work.agent, id) => true,
+            Self::Queues(..) if self.leads_agent_at(&work.agent, id) => true,
             Self::Queues(..) => work.queue.iter().chain(&work.trainee_queues).any(|queue| self.had_queue(queue, id)),
             Self::Client(client_scope) => !work.is_shared && client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
@@ -44,7 +44,7 @@ impl AccessScope {
         // This cheap check avoids reading the reviews of other scopes.
         let may_see = match self {
             Self::Everything => return true,
-            Self::Queues(..) if self.leads(score.agent.as_str()) => true,
+            Self::Queues(..) if self.leads_agent(score.agent.as_str()) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.has_queue(queue)),
             Self::Client(client_scope) => score.client.as_ref() == Some(&client_scope.name),
             Self::Extension(_) => false,
@@ -57,7 +57,7 @@ impl AccessScope {
         let client = score.client.as_ref();
         match self {
             Self::Everything => true,
-            Self::Queues(..) if self.leads_at(&score.agent, id) => true,
+            Self::Queues(..) if self.leads_agent_at(&score.agent, id) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
             Self::Client(client_scope) => client_scope.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
@@ -71,7 +71,7 @@ impl AccessScope {
     pub(super) fn can_view_review_event<'t>(&self, field: impl Fn(&str) -> Option<&'t str>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
+            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads_agent(agent)) => true,
             Self::Queues(queues, _) => field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue))),
             Self::Client(client_scope) => field("client") == Some(client_scope.name.as_str()),
             Self::Extension(_) => false,

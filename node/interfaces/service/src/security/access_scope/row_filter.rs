@@ -1,5 +1,5 @@
-//! A scope as a filter on the reporting database. The rules are not restated: they are evaluated once for each
-//! ownership period.
+//! Converts an access scope to a row filter for the reporting database. Instead of duplicating the visibility rules, it
+//! evaluates them once for each ownership period.
 
 use std::iter::{empty, once};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::cases::owner_name;
 use super::{AccessScope, ScopedResource};
 
 impl AccessScope {
-    /// All history of a queue name, to narrow a report.
+    /// A scope that covers the entire history of a queue name, used to narrow a report.
     pub fn for_queue(name: &str) -> Self {
         Self::Queues([QueueName::from(name)].into(), Arc::default())
     }
@@ -23,7 +23,7 @@ impl AccessScope {
     fn member_ranges(&self, bounds: impl Fn(&str) -> Vec<u64>) -> Option<NameRanges> {
         let mut ranges = NameRanges::default();
         for agent in &self.teams()?.agents {
-            ranges.add(agent.as_str(), bounds(agent.as_str()), |id| self.leads_at(agent, id));
+            ranges.add(agent.as_str(), bounds(agent.as_str()), |id| self.leads_agent_at(agent, id));
         }
         Some(ranges)
     }

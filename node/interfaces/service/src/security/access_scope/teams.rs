@@ -1,6 +1,6 @@
 //! The scope of a team lead: the current members of some teams, and their work.
 //!
-//! It is a queue scope without queues, so a rule that is unaware of teams hides its rows.
+//! It is represented as a queue scope with no queues, so any rule that does not handle teams denies access.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,12 +15,13 @@ use super::{AccessScope, HistoryAccess};
 pub struct TeamLeadScope {
     pub names: BTreeSet<TeamName>,
     pub agents: BTreeSet<AgentId>,
-    /// The queues that the members serve. They select scorecards, stations and FAQ, and only their statistics are in scope.
+    /// The queues that the members serve. They determine the visible scorecards, stations and FAQ entries. Of the
+    /// queues themselves, only the statistics are in scope.
     pub served: BTreeSet<QueueName>,
 }
 
 impl AccessScope {
-    /// The scope of teams that were granted at id `issued`, without names that were reused since.
+    /// The scope for teams that were granted at id `issued`. Teams whose names have since been reused are excluded.
     pub(super) fn team_scope(state: &State, granted: &BTreeSet<TeamName>, issued: u64) -> Self {
         let mut teams = TeamLeadScope::default();
         if let Some(row) = state.first_site() {
@@ -56,12 +57,12 @@ impl AccessScope {
         self.teams().is_some_and(|teams| teams.names.contains(&TeamName::from(team)))
     }
 
-    pub(super) fn leads(&self, agent: &str) -> bool {
+    pub(super) fn leads_agent(&self, agent: &str) -> bool {
         self.teams().is_some_and(|teams| teams.agents.contains(&AgentId::from(agent)))
     }
 
     /// True if the row with this id names a member, rather than a previous agent with the same id.
-    pub(super) fn leads_at(&self, agent: &AgentId, id: u64) -> bool {
-        self.leads(agent.as_str()) && self.can_view_name_at_id(NameKind::Agent, agent.as_str(), id)
+    pub(super) fn leads_agent_at(&self, agent: &AgentId, id: u64) -> bool {
+        self.leads_agent(agent.as_str()) && self.can_view_name_at_id(NameKind::Agent, agent.as_str(), id)
     }
 }

@@ -37,7 +37,7 @@ const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 /// Lifetime of cached discovery metadata. Keys are fetched for each login, so rotation needs no handling.
 const METADATA_TTL: Duration = Duration::from_secs(300);
 
-/// Allows for rounding, and for offsets between the provider's servers.
+/// Tolerance for rounding, and for clock offsets between the provider's servers.
 const AUTH_TIME_LEEWAY_S: f64 = 10.0;
 /// Google cannot be asked to reauthenticate a user; it offers only its account chooser.
 const GOOGLE: &str = "https://accounts.google.com";
@@ -145,11 +145,11 @@ async fn with_provider<T: Send + 'static>(
     let provider = provider
         .ok_or_else(|| ApiError::bad_request("single sign-on is not configured", "set [oidc] in every node file"))?;
     let permit = acquire_permit(&provider.requests).await?;
-    blocking(permit, move || work(&provider).map_err(|reason| failure(&reason))).await
+    blocking(permit, move || work(&provider).map_err(|reason| sso_failure_error(&reason))).await
 }
 
 /// Logs why single sign-on failed, and returns an error without the details.
-pub fn failure(reason: &str) -> ApiError {
+pub fn sso_failure_error(reason: &str) -> ApiError {
     tracing::warn!(code = code::SSO_FAILED, reason, "single sign-on failed");
     ApiError::new(code::SSO_FAILED, "single sign-on failed", "try again; the node's log has the cause")
 }

@@ -80,7 +80,7 @@ pub fn dashboard(
     let is_visible =
         |call: &&CallRow| !call.is_training() && (viewer.scope.is_unrestricted() || viewer.scope.has_call(state, call));
     let suspects = snapshot.stuck.iter().filter_map(|id| state.calls.get(id));
-    let stuck = suspects.filter(is_visible).filter_map(|call| stuck(state, viewer.now, &snapshot.quality, call));
+    let stuck = suspects.filter(is_visible).filter_map(|call| stuck_call(state, viewer.now, &snapshot.quality, call));
     let abandoned = state.abandoned_callers.values();
     let abandoned = abandoned.filter(|row| is_listed(viewer, row));
     let site = state.first_site();
@@ -157,7 +157,8 @@ fn agents(
     agents.retain(|agent| agent.attention.is_some());
     agents.sort_by_key(|agent| agent.attention);
     let rows = agents.into_iter().filter(is_visible).filter_map(|agent| state.agents.get(&agent.key));
-    summary.notices = rows.filter_map(|row| notice(state, viewer.now, row)).take(limits::DASHBOARD_ROWS).collect();
+    summary.notices =
+        rows.filter_map(|row| agent_notice(state, viewer.now, row)).take(limits::DASHBOARD_ROWS).collect();
     summary
 }
 
@@ -231,7 +232,7 @@ pub(super) fn attention(
     })
 }
 
-fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::DashboardAgent> {
+fn agent_notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::DashboardAgent> {
     let agent_state = committed_state(state, agent);
     let (rank, issue, limit_ms) = attention(state, now, agent, agent_state)?;
     let (site, call) = (state.site(&agent.tenant), queue_call(state, agent));
@@ -267,7 +268,7 @@ fn queue(
     wait_ms: u64,
 ) -> api::DashboardQueue {
     let keys = std::slice::from_ref(key);
-    let service = |span| viewer.recent.service(state, keys, span, viewer.now, &agents.talk_starts, viewer.scope);
+    let service = |span| viewer.recent.service_stats(state, keys, span, viewer.now, &agents.talk_starts, viewer.scope);
     let staff = agents.staff.get(key).copied().unwrap_or_default();
     let spec = state.site(&key.0).and_then(|site| site.queues.get(&key.1));
     let percent = spec.and_then(|spec| spec.sl_percent);
@@ -356,7 +357,7 @@ fn total(
     queues: &[api::DashboardQueue],
     agents: &AgentSummary,
 ) -> api::DashboardQueue {
-    let service = |span| viewer.recent.service(state, keys, span, viewer.now, &agents.talk_starts, viewer.scope);
+    let service = |span| viewer.recent.service_stats(state, keys, span, viewer.now, &agents.talk_starts, viewer.scope);
     let shared = |field: fn(&api::DashboardQueue) -> Option<u64>| {
         let first = field(queues.first()?)?;
         let is_shared = queues.iter().all(|queue| field(queue) == Some(first));
@@ -439,7 +440,7 @@ fn caller(state: &State, viewer: &DashboardViewer<'_>, call: &CallRow) -> Option
 }
 
 /// Why a call looks stuck, if it does.
-pub(super) fn stuck(
+pub(super) fn stuck_call(
     state: &State,
     now: TimeMs,
     quality: &HashMap<LegId, LiveQuality>,

@@ -1,4 +1,5 @@
-//! One pass over all agents and calls, so that each scope's dashboard costs only in proportion to that scope.
+//! A snapshot of all agents and calls, computed once and shared, so that building a scope's dashboard costs time only
+//! in proportion to that scope.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -57,7 +58,7 @@ impl LiveSnapshot {
         let stuck = state
             .calls
             .values()
-            .filter(|call| !call.is_training() && dashboard::stuck(state, now, &quality, call).is_some());
+            .filter(|call| !call.is_training() && dashboard::stuck_call(state, now, &quality, call).is_some());
         snapshot.stuck = stuck.map(|call| call.id).collect();
         snapshot.members = members.into_values().collect();
         snapshot.quality = quality;
@@ -65,7 +66,7 @@ impl LiveSnapshot {
     }
 }
 
-/// All agents with their configuration. Both are sorted by ID, which saves a lookup for each.
+/// All agents with their configuration. Both maps are sorted by ID, so they are merged in one pass without lookups.
 pub(crate) fn agents_with_specs(state: &State) -> impl Iterator<Item = (&AgentRow, Option<&AgentSpec>)> {
     let specs =
         state.sites.iter().flat_map(|(tenant, row)| row.site.agents.iter().map(move |(id, spec)| ((tenant, id), spec)));
@@ -76,7 +77,8 @@ pub(crate) fn agents_with_specs(state: &State) -> impl Iterator<Item = (&AgentRo
     })
 }
 
-/// The state of the agent's last `agent.state` event. Only a direct call needs a lookup, as it may still be ringing.
+/// The agent's state as of the last `agent.state` event. It is recomputed only for a direct (non-queue) call, which may
+/// still be ringing.
 pub(super) fn committed_state(state: &State, agent: &AgentRow) -> AgentState {
     if agent.reported_state == AgentState::Talking && agent.activity == AgentActivity::Idle {
         agent_activity::display_state(state, agent)

@@ -71,7 +71,7 @@ fn pause_reasons(state: &State, scope: &AccessScope) -> Vec<String> {
     reasons
 }
 
-fn times(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
+fn time_by_state(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
     let times = row.times_at(now);
     let states = AgentState::ALL.into_iter();
     states
@@ -81,7 +81,7 @@ fn times(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
         .collect()
 }
 
-fn levels(skills: &BTreeMap<SkillName, u8>) -> BTreeMap<String, u8> {
+fn skill_levels(skills: &BTreeMap<SkillName, u8>) -> BTreeMap<String, u8> {
     let skills = skills.iter();
     skills.map(|(skill, level)| (skill.to_string(), *level)).collect()
 }
@@ -119,10 +119,10 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
         since_at: row.since.into(),
         calls: row.calls,
         talk_ms: row.talk_ms,
-        times: times(row, now),
+        times: time_by_state(row, now),
         signed_in_ms: row.work_ms_at(now),
         team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
-        skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
+        skills: spec.map(|spec| skill_levels(&spec.skills)).unwrap_or_default(),
         call: call.map(|call| call.id.into()),
         with: call.and_then(|call| agent_activity::remote_party(state, call, row)),
         chats: row.inbox.load(Medium::Chat) as u64,

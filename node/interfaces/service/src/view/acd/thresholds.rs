@@ -62,7 +62,8 @@ pub(crate) fn findings(state: &State, recent: &RollingStats, now: TimeMs) -> Vec
             }
             let key = (tenant.clone(), queue.clone());
             let keys = std::slice::from_ref(&key);
-            let half_hour = recent.service(state, keys, Span::HalfHour, now, &talk_starts, &AccessScope::Everything);
+            let half_hour =
+                recent.service_stats(state, keys, Span::HalfHour, now, &talk_starts, &AccessScope::Everything);
             let waiting = state.waiting_count(&key) + count(state.conversations_waiting(&key, Medium::Chat));
             let breached = breaches(spec.thresholds, waiting, longest_wait_ms(state, &key, now), half_hour.as_ref());
             if breached.is_empty() {

@@ -63,8 +63,8 @@ impl MissReason {
 
     /// The last reason given by the agent's phones or desktop for the offer that was missed at `at`.
     fn from_legs(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
-        let offered = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(offered) if offered == agent));
-        // The next offer may begin at the same moment.
+        let offered = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(id) if id == agent));
+        // Ignore legs that start exactly at `at`, since they may belong to the next offer.
         let starts = offered.clone().map(|leg| leg.started_at);
         let started = starts.filter(|started| *started < at).max().unwrap_or(at);
         let offers = offered.filter(|leg| leg.started_at == started);

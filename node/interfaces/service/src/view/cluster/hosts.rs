@@ -19,7 +19,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
     // The addresses that each node cannot hold, grouped by reason.
     let mut barred: BTreeMap<(NodeId, String), (Vec<IpAddr>, &'static str)> = BTreeMap::new();
     for row in state.addresses.values() {
-        if let Some(finding) = unserved(row) {
+        if let Some(finding) = unserved_address_finding(row) {
             found.push(finding);
             continue;
         }
@@ -64,7 +64,7 @@ fn sole_eligible_holder(state: &State, address: IpAddr) -> Option<NodeId> {
 }
 
 /// A service address that no node serves.
-fn unserved(row: &AddressRow) -> Option<Finding> {
+fn unserved_address_finding(row: &AddressRow) -> Option<Finding> {
     let address = row.address;
     if let (Some(holder), Some(reason)) = (row.holder, &row.holder_error) {
         let what = format!(
@@ -85,7 +85,8 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     for (reason, nodes) in reasons {
         what.push_str(&format!("; {}: {reason}", nodes.join(", ")));
     }
-    // A node that is down may be eligible for it.
+    // Without a more specific remedy, suggest starting the nodes that are down, since one of them may be eligible for
+    // the address.
     let next = row.barred.values().find(|reason| **reason != AddressBarReason::NotLocal).map_or(
         "start the nodes that are down, or correct service_addresses in the site file",
         AddressBarReason::remedy,

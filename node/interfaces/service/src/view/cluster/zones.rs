@@ -49,7 +49,7 @@ impl ReplicaCounts {
         Some(counts)
     }
 
-    fn confined_to(&self, state: &State, zone: &str, voicemail: bool) -> u64 {
+    fn count_only_in_zone(&self, state: &State, zone: &str, voicemail: bool) -> u64 {
         let confined = self.0.iter().filter(|((holders, is_voicemail), _)| {
             let mut holders = holders.iter().filter_map(|id| state.nodes.get(id)).peekable();
             *is_voicemail == voicemail && holders.peek().is_some() && holders.all(|node| node.zone() == Some(zone))
@@ -90,16 +90,16 @@ pub fn zones(
             voters_left: count(surviving_voters),
             loses_quorum: surviving_voters * 2 <= voters().count(),
             addresses_at_risk: stranded.map(|row| row.address.to_string()).collect(),
-            recordings_at_risk: counts.map(|counts| counts.confined_to(state, name, false)),
-            voicemails_at_risk: counts.map(|counts| counts.confined_to(state, name, true)),
-            attachments_at_risk: confined_files(missing, &inside, &outside),
+            recordings_at_risk: counts.map(|counts| counts.count_only_in_zone(state, name, false)),
+            voicemails_at_risk: counts.map(|counts| counts.count_only_in_zone(state, name, true)),
+            attachments_at_risk: attachments_only_in_zone(missing, &inside, &outside),
         }
     };
     names.into_iter().map(view).collect()
 }
 
 /// Counts the files that all responding nodes outside a zone lack, except those that the zone lacks too.
-fn confined_files(missing: &MissingFiles, inside: &[&NodeRow], outside: &[&NodeRow]) -> Option<u64> {
+fn attachments_only_in_zone(missing: &MissingFiles, inside: &[&NodeRow], outside: &[&NodeRow]) -> Option<u64> {
     let lacked_by_all = |nodes: &[&NodeRow]| {
         let lists = nodes.iter().filter_map(|node| missing.get(&node.id).cloned());
         lists.reduce(|all, set| &all & &set)

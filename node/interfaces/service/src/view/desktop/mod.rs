@@ -106,7 +106,7 @@ pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Opti
     let id = AgentId::from(name);
     let agent = agent_rows(state, &id).next()?;
     let site = state.site(&agent.tenant)?;
-    let mut desk = without_call(state, site, agent, now);
+    let mut desk = desk_without_call(state, site, agent, now);
     let last = agent.desktop.last.as_ref();
     let last = last.filter(|_| matches!(agent.activity, AgentActivity::WrapUp(_)));
     let live = state.current_call_of(agent);
@@ -216,7 +216,7 @@ fn redact_previous_ownership(state: &State, agent: &AgentRow, desk: &mut api::De
 }
 
 /// The desk without the details of its current call.
-fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> api::Desk {
+fn desk_without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> api::Desk {
     let display_state = agent_activity::display_state(state, agent);
     api::Desk {
         at: now.into(),
@@ -231,7 +231,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
             AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(agent))),
             _ => None,
         },
-        pending: pending(agent),
+        pending: pending_state_change(agent),
         calls: live_calls::list(state, site, agent),
         queues: queues(state, site, agent, now),
         pauses: site.pauses.iter().map(|pause| pause.reason.clone()).collect(),
@@ -253,7 +253,7 @@ pub(super) fn agent_display_name(site: &Site, agent: &AgentRow) -> String {
     agent_name(site, &agent.id).unwrap_or_else(|| agent.id.to_string())
 }
 
-fn pending(agent: &AgentRow) -> Option<String> {
+fn pending_state_change(agent: &AgentRow) -> Option<String> {
     let is_busy = matches!(agent.activity, AgentActivity::Offered(_) | AgentActivity::Talking(_));
     if is_busy && !agent.signed_in {
         return Some("sign-out".to_owned());
@@ -556,7 +556,8 @@ pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
     }
 }
 
-/// Between calls, an agent can still correct the outcome of the previous one.
+/// The client whose outcomes are offered. Between calls it is that of the previous call, whose outcome the agent can
+/// still correct.
 fn outcome_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     match agent.desktop.last.as_ref().filter(|_| state.current_call_of(agent).is_none()) {
         Some(last) => state.last_client(&agent.tenant, last),
@@ -611,7 +612,8 @@ fn available_commands(
     }
     if let Some((state, call, leg)) = current {
         commands.extend(call_commands(state, call, leg));
-        // A supervisor chose this phone, so it must not be answered remotely, which opens its microphone.
+        // If a supervisor signed the agent in at this phone, it must not be answered remotely, because that would open
+        // its microphone.
         commands.retain(|command| *command != "answer" || !agent.signed_in_by_supervisor || call.is_preview());
     } else if agent.signed_in && agent.extension.is_some() {
         commands.extend(DIAL_COMMANDS);
@@ -675,7 +677,7 @@ fn call_commands(state: &State, call: &CallRow, agent_leg: &LegRow) -> Vec<&'sta
 pub fn retain_visible_queues(desk: &mut api::Desk, lookups: &mut DeskLookups, can_view: impl Fn(&str) -> bool) {
     desk.queues.retain(|queue| can_view(&queue.name));
     desk.calls.retain(|call| call.queue.as_deref().is_some_and(&can_view));
-    // These have no queue to check against. Cases have their own list.
+    // Hide the items that have no queue to check against the scope. Cases remain available through the case list.
     (desk.last_caller, desk.unanswered) = (None, None);
     lookups.has_cases = false;
     lookups.reviewed.clear();

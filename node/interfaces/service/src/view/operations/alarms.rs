@@ -54,7 +54,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A critical finding whose cause is the entity itself. The builder methods override either.
+    /// A critical finding whose cause is the entity itself. The builder methods can change the severity and the cause.
     pub fn new(code: &str, about: impl ToString, what: String, next: &str) -> Self {
         let about = about.to_string();
         Self {
@@ -211,16 +211,16 @@ fn node_findings(state: &State) -> Vec<Finding> {
     found
 }
 
-fn node_down_finding(state: &State, node: &NodeRow, spare: usize) -> Finding {
+fn node_down_finding(state: &State, node: &NodeRow, spare_nodes: usize) -> Finding {
     let id = node.id;
-    // An address without a holder, for which this node is eligible, was lost with it.
+    // If an address has no holder and this node is eligible for it, it was lost when this node failed.
     let without_holder = state.addresses.values();
     let without_holder = without_holder.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
     let without_holder: Vec<String> = without_holder.map(|row| row.address.to_string()).collect();
     let is_served = |address: &IpAddr| state.is_address_reachable(*address);
     let mut what = format!("{id} is down");
-    if spare == 0 {
-        // First, because a small screen truncates long lines.
+    if spare_nodes == 0 {
+        // This clause comes first, because small screens truncate long lines.
         what.push_str("; one more node failure will lose quorum");
     }
     if !without_holder.is_empty() {
@@ -233,7 +233,7 @@ fn node_down_finding(state: &State, node: &NodeRow, spare: usize) -> Finding {
     }
     let next = "restart its daemon and check its log for the cause. If it is running, check its network";
     let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
-    if spare == 0 { finding } else { finding.warning() }
+    if spare_nodes == 0 { finding } else { finding.warning() }
 }
 
 fn trunk_findings(state: &State, found: &mut Vec<Finding>) {

@@ -1,8 +1,9 @@
-//! The postcard storage format, and its conversion to feature level 1. Nothing outside `migrate` uses it.
+//! The old postcard storage format, and its conversion to feature level 1. Nothing outside `migrate` uses it.
 //!
-//! Postcard stores no names, so the order of the fields and variants in these types is the format and must not change.
-//! Their serialised names are those of level 1: a record is converted by serialising it with names and decoding the
-//! result as the current type. A field marked `skip_deserializing` is one that level 1 requires and this format lacks.
+//! Postcard stores no names, so the order of the fields and variants in these types defines the format and must not
+//! change. Their serde names match those of level 1, so a record is converted by serialising it with field names and
+//! decoding the result as the current type. Fields marked `skip_deserializing` are required by level 1 but absent from
+//! the old format.
 
 mod acd;
 mod call;
@@ -44,7 +45,7 @@ const ROW_VERSION: u8 = 1;
 pub(super) type NewRow = (Table, Vec<u8>, Vec<u8>);
 
 /// Converts the body of an identity file.
-pub(super) fn identity(body: &[u8]) -> Result<Identity, String> {
+pub(super) fn convert_identity(body: &[u8]) -> Result<Identity, String> {
     upgrade::<cluster::Identity, _>(body)
 }
 
@@ -73,14 +74,14 @@ pub(super) fn convert(table: Table, key: &[u8], value: &[u8], seal: Option<&Seal
         Table::CustomerImport if is_reject(key) => transcode::<crm::RejectedRow, RejectedRow>(value)?,
         Table::CustomerImport => transcode::<crm::ImportRow, ImportRow>(value)?,
         Table::CdrByCall | Table::CustomerByNumber => value.to_vec(),
-        Table::Customer => return customer(key, value),
-        Table::Timer => return timer(key),
+        Table::Customer => return convert_customer(key, value),
+        Table::Timer => return convert_timer(key),
         Table::Secret => match seal {
-            Some(seal) => secret(seal, key, value)?,
+            Some(seal) => convert_secret(seal, key, value)?,
             None => return Ok(Vec::new()),
         },
-        // The name index is rebuilt from the customers. The rest concerns the old cluster's processes:
-        // its hash comparison, replies to retries, orphaned legs and phone probes.
+        // The name index is rebuilt from the customers. The other rows are runtime state of the old cluster: state hash
+        // checks, cached replies for retries, orphaned legs and phone probes.
         Table::CustomerByName | Table::Meta | Table::Reply | Table::OrphanedLeg | Table::UnreachablePhone => {
             return Ok(Vec::new());
         }
@@ -89,8 +90,9 @@ pub(super) fn convert(table: Table, key: &[u8], value: &[u8], seal: Option<&Seal
     Ok(vec![(table, key.to_vec(), converted)])
 }
 
-/// The old name index had whole names only; the current one has a row for each word.
-fn customer(key: &[u8], value: &[u8]) -> Result<Vec<NewRow>, String> {
+/// Converts a customer and rebuilds its name index rows. The old index had whole names only; the current one has a row
+/// for each word.
+fn convert_customer(key: &[u8], value: &[u8]) -> Result<Vec<NewRow>, String> {
     let customer: Customer = upgrade_row::<crm::Customer, _>(value)?;
     let profile = &customer.profile;
     let names = keys::by_names(&customer.tenant, &profile.name, &profile.id).into_iter();
@@ -100,25 +102,27 @@ fn customer(key: &[u8], value: &[u8]) -> Result<Vec<NewRow>, String> {
 }
 
 /// A timer row has only a key: its due time, then the encoded deadline.
-fn timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
+fn convert_timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
     let (due, deadline) = key.split_at_checked(8).ok_or("the key is too short")?;
     let deadline = transcode::<cluster::Deadline, Deadline>(deadline)?;
     Ok(vec![(Table::Timer, [due, &deadline].concat(), Vec::new())])
 }
 
-fn secret(seal: &SealKey, key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, String> {
+fn convert_secret(seal: &SealKey, key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, String> {
     let plain = seal.open_secret(key, sealed);
     let plain = plain.ok_or("decryption failed: the key belongs to another cluster")?;
     let hashes: DigestHashes = upgrade::<cluster::Hashes, _>(&plain)?;
     Ok(seal.seal_secret(key, &encode(&hashes)))
 }
 
-/// After the tenant, the key of an import has `i` and that of a rejected line has `r`.
+/// True for the key of a rejected import line. The byte after the tenant is `r` for a rejected line, and `i` for the
+/// import itself.
 fn is_reject(key: &[u8]) -> bool {
     key.iter().skip_while(|byte| **byte != 0).nth(1) == Some(&b'r')
 }
 
-/// Encodes through the current type, because nodes compare hashes of its exact bytes.
+/// Converts a row and re-encodes it as the current type. The bytes must match that type's encoding exactly, because
+/// nodes compare hashes of them.
 fn transcode<Old, New>(row: &[u8]) -> Result<Vec<u8>, String>
 where
     Old: DeserializeOwned + Serialize,

@@ -1,5 +1,5 @@
-//! The Raft log and the chunks of a backup. Postcard encodes a struct like a tuple, so tuples stand for
-//! the parts that are only skipped.
+//! Decodes the Raft log and backup chunks in the postcard format. Postcard encodes a struct like a tuple, so plain
+//! tuples replace the structs whose content is not needed.
 
 use std::collections::BTreeMap;
 
@@ -41,14 +41,14 @@ struct Proposal {
 }
 
 /// Decodes the last applied log position, and the members' addresses at that position.
-pub fn applied(bytes: &[u8]) -> Result<(CopyPosition, BTreeMap<u64, String>), String> {
+pub fn decode_applied(bytes: &[u8]) -> Result<(CopyPosition, BTreeMap<u64, String>), String> {
     let (last, _, (_, members)): (Option<LogId>, Option<LogId>, Membership) = decode(bytes)?;
     let (term, leader, index) = last.ok_or("the node has applied no log entry")?;
     Ok((CopyPosition { term, leader, index }, members))
 }
 
 /// Counts the commands in a log entry that store user data.
-pub fn user_commands(entry: &[u8]) -> Result<usize, String> {
+pub fn count_user_commands(entry: &[u8]) -> Result<usize, String> {
     let (_, payload): (LogId, EntryPayload) = postcard::from_bytes(entry).map_err(|error| error.to_string())?;
     let EntryPayload::Normal(Payload::Batch { proposals, .. }) = payload else {
         return Ok(0);
@@ -59,7 +59,7 @@ pub fn user_commands(entry: &[u8]) -> Result<usize, String> {
 }
 
 /// Decodes one chunk of a backup into stored keys and values.
-pub fn chunk(bytes: &[u8]) -> Result<Vec<strowger_model::ports::Row>, String> {
+pub fn decode_chunk(bytes: &[u8]) -> Result<Vec<strowger_model::ports::Row>, String> {
     let (_family, rows): (u32, _) = decode(bytes)?;
     Ok(rows)
 }
@@ -76,8 +76,8 @@ mod tests {
             postcard::to_stdvec(&((2, 1, 40), normal, batch, 0, proposals)).expect("encodes")
         };
         let (tick, crm): (&[u8], &[u8]) = (&[1, 0], &[1, 8, 0]);
-        assert_eq!(user_commands(&entry(&[tick])), Ok(0));
-        assert_eq!(user_commands(&entry(&[crm, tick, crm])), Ok(2));
-        assert!(user_commands(&[2, 1]).is_err());
+        assert_eq!(count_user_commands(&entry(&[tick])), Ok(0));
+        assert_eq!(count_user_commands(&entry(&[crm, tick, crm])), Ok(2));
+        assert!(count_user_commands(&[2, 1]).is_err());
     }
 }

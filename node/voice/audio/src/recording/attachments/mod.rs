@@ -1,7 +1,8 @@
-//! The content of attachments, as files outside the Raft log.
+//! Stores the content of attachments as files outside the Raft log.
 //!
-//! Invariants: a file is written only after its row is committed, so one without a row is garbage once the log entry of
-//! its id is applied. A row gets its hash only after a majority of the voters has synced the file.
+//! Invariants: a file is written only after its row is committed, so a file without a row can be deleted once this node
+//! has applied the log entry that allocated its id. The content hash is added to the row only after a majority of the
+//! voters has synced the file to disk.
 
 mod coverage;
 mod store;
@@ -80,9 +81,9 @@ impl Attachments {
         if self.on_disk(move |this| this.store.get(&file).is_some()).await {
             return Ok(());
         }
-        self.on_disk(|this| this.store.check_space()).await.map_err(not_stored)?;
+        self.on_disk(|this| this.store.check_space()).await.map_err(not_stored_error)?;
         let content = self.fetch(file, crate::recording::limits::ATTACHMENT_CHUNK_PAUSE).await?;
-        self.on_disk(move |this| this.write(file.id, &content)).await.map_err(not_stored)
+        self.on_disk(move |this| this.write(file.id, &content)).await.map_err(not_stored_error)
     }
 
     /// The local files whose row is deleted. Blocks.
@@ -97,7 +98,8 @@ impl Attachments {
         if self.is_deleted(id) { self.store.delete(id) } else { Ok(()) }
     }
 
-    /// True if the row is certainly gone: this node is neither behind it, nor fenced, nor installing a snapshot. Blocks.
+    /// True if the row is known to be deleted: it is absent although this node has applied the entry that created it,
+    /// and the node is neither fenced nor installing a snapshot. Blocks.
     pub fn is_deleted(&self, id: AttachmentId) -> bool {
         let guard = self.cluster.read_guard();
         let applied = *self.cluster.applied().borrow();
@@ -119,7 +121,7 @@ impl Attachments {
     }
 }
 
-fn not_stored(reason: impl std::fmt::Display) -> OperatorError {
+fn not_stored_error(reason: impl std::fmt::Display) -> OperatorError {
     OperatorError::new(
         code::ATTACHMENT_NOT_STORED,
         format!("cannot store the attachment: {reason}"),

@@ -16,7 +16,7 @@ use strowger_state::SharedState;
 use strowger_supervisor::blocking;
 use tokio::task::JoinSet;
 
-use super::{Attachments, not_stored};
+use super::{Attachments, not_stored_error};
 use crate::recording::limits;
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl Attachments {
             matches!(member.liveness, Liveness::Alive { .. })
                 && state.read().in_different_zones(NodeId(member.node), local)
         };
-        // The voters in other zones, until one of them has the file.
+        // The voters in other zones that are still awaited. The set is cleared as soon as one of them has the file.
         let mut awaited: BTreeSet<NodeNumber> = voters.iter().filter(is_remote).map(|member| member.node).collect();
         voters.sort_by_key(|member| !awaited.contains(&member.node));
         let (mut candidates, mut requests) = (voters.into_iter(), JoinSet::new());
@@ -95,7 +95,7 @@ impl Attachments {
                 Ok(Some(Err(reason))) => failures.push(reason.to_string()),
                 Ok(None) if needed == 0 => break,
                 Ok(None) => {
-                    return Err(not_stored(format!("too few replicas ({})", failures.join("; "))));
+                    return Err(not_stored_error(format!("too few replicas ({})", failures.join("; "))));
                 }
                 Err(_) => hedges += 1,
             }
@@ -110,7 +110,7 @@ impl Attachments {
             if member.node == self.cluster.node() {
                 continue;
             }
-            // A backup must not wait for a timeout with each missing file.
+            // Skip nodes that are not alive, so that a backup does not wait for a timeout on every missing file.
             if !matches!(member.liveness, Liveness::Alive { .. }) {
                 failures.push(format!("{} is unreachable", NodeId(member.node)));
                 continue;
@@ -160,7 +160,8 @@ impl Attachments {
         response.map_err(|error| format!("{}: {error}", NodeId(node)))
     }
 
-    /// Live nodes first, and among them followers, since every commit passes through the leader.
+    /// The members in order of preference: live nodes first, and followers before the leader, which also has to handle
+    /// every commit.
     fn members_by_liveness(&self) -> Vec<Member> {
         let mut members = self.cluster.members();
         members.sort_by_key(|member| (!matches!(member.liveness, Liveness::Alive { .. }), member.leader));

@@ -8,7 +8,7 @@ use strowger_platform::operator_error::OperatorError;
 use strowger_platform::runtime::at_low_priority;
 use strowger_state::SharedState;
 
-use super::{Attachments, not_stored};
+use super::{Attachments, not_stored_error};
 
 /// An attachment that is not stored yet.
 pub struct Upload {
@@ -19,7 +19,8 @@ pub struct Upload {
 }
 
 impl Attachments {
-    /// Returns once the attachment is durable and committed. `commit` proposes a change, and returns its reply's id.
+    /// Stores an attachment, and returns once it is durable and committed. `commit` proposes a change, and returns the
+    /// attachment id from its reply.
     pub async fn upload<F>(
         &self,
         state: &SharedState,
@@ -46,7 +47,8 @@ impl Attachments {
             Ok(hash) => commit(Change::CompleteUpload { file: file.clone(), conversation, hash }).await,
             Err(error) => Err(error),
         };
-        // A retried request gets the attachment that its first attempt completed.
+        // Release the reservation if the upload failed, or if this is a retry and the reply names the attachment that
+        // the first attempt completed.
         if completed.as_ref().ok() != Some(&file.id) {
             // If this fails too, the reservation expires after a day.
             let _ = commit(Change::AbortUpload(file.id)).await;
@@ -64,7 +66,7 @@ impl Attachments {
         let written = self.on_disk(move |this| {
             this.write(id, &content).map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
         });
-        let hash = written.await.map_err(not_stored)?;
+        let hash = written.await.map_err(not_stored_error)?;
         self.replicate(state, file.content_file(hash)).await?;
         Ok(hash)
     }

@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     /// A WAV file with a second of silence, one of a tone, and another of silence.
-    fn file() -> Vec<u8> {
+    fn padded_tone_wav() -> Vec<u8> {
         let tone = |index: i16| if index % 20 < 10 { 3_000 } else { -3_000 };
         let mut samples = vec![0; 8_000];
         samples.extend((0..8_000).map(tone));
@@ -93,11 +93,11 @@ mod tests {
 
     #[test]
     fn tts_output_is_trimmed_and_normalized() {
-        let clip = decode_clip(file(), "Hello").expect("valid audio");
+        let clip = decode_clip(padded_tone_wav(), "Hello").expect("valid audio");
         assert_eq!(clip.duration_ms(), 1_060);
         let peak = clip.pcm().iter().map(|sample| sample.unsigned_abs()).max();
         assert_eq!(peak, Some(16_422));
-        let next = decode_clip(file(), ". It costs").expect("valid audio");
+        let next = decode_clip(padded_tone_wav(), ". It costs").expect("valid audio");
         assert_eq!(next.duration_ms(), 1_360, "after the end of a sentence");
         assert_eq!(decode_clip(Vec::new(), "").err(), Some(TtsError::Silence));
         let silence = Clip::from_pcm(vec![0; 100]).to_wav();
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn piped_wav_may_declare_any_length() {
         for length in [0_u32, 0x7fff_f000, u32::MAX] {
-            let mut file = file();
+            let mut file = padded_tone_wav();
             file[40..44].copy_from_slice(&length.to_le_bytes());
             let clip = decode_clip(file, "Hello").expect("valid audio");
             assert_eq!(clip.duration_ms(), 1_060, "{length}");

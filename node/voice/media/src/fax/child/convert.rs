@@ -21,8 +21,8 @@ pub(super) fn convert_outbound(library: &Library) -> Result<u32, FaxError> {
     let source = match (file.as_slice(), pdf_start) {
         ([b'I', b'I', 42 | 43, 0, ..] | [b'M', b'M', 0, 42 | 43, ..], _) => INPUT,
         (_, Some(start)) => render(&file[start..])?,
-        ([], None) => return Err(invalid("the file is empty")),
-        (_, None) => return Err(invalid("the file is neither a PDF nor a TIFF")),
+        ([], None) => return Err(invalid_document("the file is empty")),
+        (_, None) => return Err(invalid_document("the file is neither a PDF nor a TIFF")),
     };
     // Read one page more than allowed, so that a longer document is rejected rather than truncated.
     let pages = transcode(library, source, PAGES_MAX + 1, |tiff| {
@@ -31,10 +31,10 @@ pub(super) fn convert_outbound(library: &Library) -> Result<u32, FaxError> {
         native.or_else(|| Some(Page::scaled(geometry, &tiff.grey()?))).filter(|_| !has_read_corrupt_data())
     })?;
     if pages > PAGES_MAX {
-        return Err(invalid(format!("the document has more than {PAGES_MAX} pages")));
+        return Err(invalid_document(format!("the document has more than {PAGES_MAX} pages")));
     }
     if is_too_large(PDF) {
-        return Err(invalid(format!("the document is larger than {} MB as a fax", DOCUMENT_BYTES_MAX >> 20)));
+        return Err(invalid_document(format!("the document is larger than {} MB as a fax", DOCUMENT_BYTES_MAX >> 20)));
     }
     Ok(pages)
 }
@@ -65,7 +65,7 @@ fn render(pdf: &[u8]) -> Result<&'static str, FaxError> {
     fs::write(INPUT, pdf)?;
     // It would also silently render what is left of a truncated file.
     if !pdf.windows(5).rev().take(4_096).any(|bytes| bytes == b"%%EOF") {
-        return Err(invalid("the PDF is truncated"));
+        return Err(invalid_document("the PDF is truncated"));
     }
     let last_page = format!("-dLastPage={}", PAGES_MAX + 1);
     let output = ghostscript(&[
@@ -82,16 +82,16 @@ fn render(pdf: &[u8]) -> Result<&'static str, FaxError> {
     ])?;
     let log = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).to_lowercase();
     if output.status.code().is_none() {
-        return Err(invalid(format!("the PDF is too complex to render in {CONVERSION_CPU_S} s")));
+        return Err(invalid_document(format!("the PDF is too complex to render in {CONVERSION_CPU_S} s")));
     }
     if log.contains("requires a password") {
-        return Err(invalid("the PDF is password-protected"));
+        return Err(invalid_document("the PDF is password-protected"));
     }
-    // It exits with 0 even after skipping a page.
+    // Ghostscript exits with status 0 even after skipping a page, so check its log.
     let has_skipped =
         ["page drawing error", "page not found", "no pages will be processed"].iter().any(|text| log.contains(text));
     if !output.status.success() || has_skipped || !fs::exists(RENDERED)? {
-        return Err(invalid("the PDF is damaged"));
+        return Err(invalid_document("the PDF is damaged"));
     }
     Ok(RENDERED)
 }
@@ -104,10 +104,10 @@ fn transcode(
     read: impl Fn(&mut Tiff<'_>) -> Option<Page>,
 ) -> Result<u32, FaxError> {
     let unreadable = |page: u32| {
-        invalid(format!("page {page} is damaged, or has more than {} megapixels", PAGE_PIXELS_MAX / 1_000_000))
+        invalid_document(format!("page {page} is damaged, or has more than {} megapixels", PAGE_PIXELS_MAX / 1_000_000))
     };
     let unwritable = || FaxError::Process("cannot write to the temporary directory".to_owned());
-    let mut source = Tiff::open(library, source, c"r").ok_or_else(|| invalid("the TIFF is damaged"))?;
+    let mut source = Tiff::open(library, source, c"r").ok_or_else(|| invalid_document("the TIFF is damaged"))?;
     let mut target = Tiff::open(library, TIFF, c"w").ok_or_else(unwritable)?;
     let mut count = 0;
     while count == 0 || count < limit && source.advance().ok_or_else(|| unreadable(count + 1))? {
@@ -124,6 +124,6 @@ fn transcode(
     Ok(count)
 }
 
-fn invalid(reason: impl Into<String>) -> FaxError {
+fn invalid_document(reason: impl Into<String>) -> FaxError {
     FaxError::Document(reason.into())
 }

@@ -12,10 +12,10 @@ use sha1::Sha1;
 use sha2::{Digest, Sha256};
 use strowger_media::{Codec, Engine, LegKey, LegMedia, WebRtcParams};
 
-use crate::common::{Phone, TIMEOUT, engine, local};
+use crate::common::{Phone, TIMEOUT, engine, loopback};
 
-/// Datagram counts for RTP with RTCP, STUN and DTLS. SIP fuzzing makes up the rest of a million
-/// (`node/voice/sip/tests/sip/parser.rs`).
+/// Datagrams to send for RTP and RTCP, STUN, and DTLS. Together with the SIP fuzzing in
+/// `node/voice/sip/tests/sip/parser.rs`, they total one million.
 const RTP_PACKETS: usize = 200_000;
 const CHECKS: usize = 80_000;
 const HANDSHAKES: usize = 20_000;
@@ -134,7 +134,7 @@ impl Browser {
 
     /// Opens a leg for this browser and completes ICE. Returns its address.
     fn join(&self, engine: &Engine, leg: LegKey) -> SocketAddr {
-        let open = engine.open(leg, local(1)).expect("opens");
+        let open = engine.open(leg, loopback(1)).expect("opens");
         let params = WebRtcParams {
             local_ufrag: "here".to_owned(),
             password: PASSWORD.to_owned(),
@@ -143,14 +143,14 @@ impl Browser {
             keys: None,
         };
         engine.connect_webrtc(leg, params).expect("open");
-        let media = LegMedia { remote: None, ..LegMedia::new(SocketAddr::new(local(1), 9), Codec::Pcmu) };
+        let media = LegMedia { remote: None, ..LegMedia::new(SocketAddr::new(loopback(1), 9), Codec::Pcmu) };
         engine.configure(leg, media).expect("configures");
-        let to = SocketAddr::new(local(1), open.rtp_port);
+        let to = SocketAddr::new(loopback(1), open.rtp_port);
         self.complete_ice(to);
         to
     }
 
-    /// An ICE connectivity check. Unread responses may have filled the socket's buffer, so it is retransmitted.
+    /// Performs an ICE connectivity check. It is retried, because unread responses may have filled the socket's buffer.
     fn complete_ice(&self, to: SocketAddr) {
         let mut buffer = [0; 2_000];
         for _ in 0..3 {
@@ -199,7 +199,7 @@ impl Browser {
 }
 
 /// Seeds: audio, DTMF and RTP with every header option; then sender and receiver reports.
-fn packets() -> [Vec<Vec<u8>>; 2] {
+fn seed_packets() -> [Vec<Vec<u8>>; 2] {
     let header = |kind: u8| vec![0x80, kind, 0, 1, 0, 0, 0, 160, 0, 0, 0xab, 0xcd];
     let rtp = [header(0), vec![0x55; 160]].concat();
     let dtmf = [header(101), vec![5, 10, 0, 160]].concat();
@@ -227,10 +227,10 @@ fn mutated_datagrams_cause_no_panic_or_leak() {
     let mut rng = Rng(1);
     let (engine, events) = engine(31_200..=31_299, 1);
     // Different codecs, so that audio is decoded rather than just relayed.
-    let caller = Phone::join(&engine, 1, local(1), Codec::Pcmu);
-    let callee = Phone::join(&engine, 2, local(1), Codec::G722);
+    let caller = Phone::join(&engine, 1, loopback(1), Codec::Pcmu);
+    let callee = Phone::join(&engine, 2, loopback(1), Codec::G722);
     engine.bridge(caller.leg, callee.leg).expect("bridges");
-    let [rtp, reports] = packets();
+    let [rtp, reports] = seed_packets();
     let reports_to = SocketAddr::new(caller.to.ip(), caller.to.port() + 1);
     let mut before = 0;
     for part in 0..10 {
@@ -250,7 +250,7 @@ fn mutated_datagrams_cause_no_panic_or_leak() {
     send(&mut rng, &checks, CHECKS, &browser.socket, address);
     println!("{CHECKS} connectivity checks");
 
-    // Some of those looked like DTLS, and a leg allows only a few handshakes, so use a new leg.
+    // Some mutated checks looked like DTLS and may have used up the leg's few handshake attempts, so use a new leg.
     let flights = browser.dtls_handshake(browser.join(&engine, LegKey(4)));
     for number in 0..HANDSHAKES / DATAGRAMS_PER_LEG {
         let leg = LegKey(100 + u128::try_from(number).expect("small"));
@@ -267,8 +267,8 @@ fn mutated_datagrams_cause_no_panic_or_leak() {
     println!("memory: {before} KiB at first, {growth} KiB more at the end");
     assert!(growth < GROWTH_MAX, "{growth} KiB");
     browser.complete_ice(address);
-    let mut phone = Phone::join(&engine, 11, local(1), Codec::Pcmu);
-    let other = Phone::join(&engine, 12, local(1), Codec::Pcmu);
+    let mut phone = Phone::join(&engine, 11, loopback(1), Codec::Pcmu);
+    let other = Phone::join(&engine, 12, loopback(1), Codec::Pcmu);
     engine.bridge(phone.leg, other.leg).expect("bridges");
     phone.send_frame(Codec::Pcmu, 7);
     let received = other.recv_timeout(Duration::from_secs(5));

@@ -33,7 +33,7 @@ fn required_srtp() -> LocalMedia {
 }
 
 /// A phone's SDP with these lines.
-fn phone(lines: &[&str]) -> String {
+fn phone_sdp(lines: &[&str]) -> String {
     let head = "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\n";
     let lines: String = lines.iter().map(|line| format!("{line}\r\n")).collect();
     format!("{head}{lines}")
@@ -77,7 +77,7 @@ fn phone_offers_are_answered_per_srtp_policy() {
         ("several keys", vec![savp, &two_keys], unknown),
         ("session parameters", vec![savp, &unencrypted], unknown),
     ] {
-        let offer = phone(&lines);
+        let offer = phone_sdp(&lines);
         let negotiate = |local: &LocalMedia| match answer(&offer, local) {
             Ok(answered) => Ok(answered.srtp.map(|keys| keys.theirs.suite())),
             Err(NegotiateError::Refused(reason)) => Err(reason),
@@ -95,7 +95,7 @@ fn answer_has_one_key_and_echoes_profile_and_tag() {
     let line = format!("a=crypto:4 AES_CM_128_HMAC_SHA1_80 inline:{theirs}|2^20|1:4");
     for transport in ["RTP/AVP", "RTP/SAVP"] {
         let section = format!("m=audio 4000 {transport} 8");
-        let answered = answer(&phone(&[&section, &line]), &optional_srtp()).expect("negotiation succeeds");
+        let answered = answer(&phone_sdp(&[&section, &line]), &optional_srtp()).expect("negotiation succeeds");
         let keys = answered.srtp.expect("encrypted");
         assert_eq!((keys.theirs.as_bytes(), keys.mki), (&[7; 30][..], 4));
         let sdp = parse(&answered.sdp).expect("our SDP parses");
@@ -106,7 +106,7 @@ fn answer_has_one_key_and_echoes_profile_and_tag() {
     }
     // Only one of two sections is accepted.
     let sections = ["m=audio 4000 RTP/AVP 8", "m=audio 4002 RTP/SAVP 8", &line];
-    let answered = answer(&phone(&sections), &optional_srtp()).expect("negotiation succeeds");
+    let answered = answer(&phone_sdp(&sections), &optional_srtp()).expect("negotiation succeeds");
     let sdp = parse(&answered.sdp).expect("our SDP parses");
     let ports: Vec<u16> = sdp.media.iter().map(|media| media.port).collect();
     assert_eq!(ports, [0, 20_000]);
@@ -141,7 +141,7 @@ fn cleartext_answer_is_accepted_only_if_optional() {
         (required_srtp(), avp, Err(OfferRejection::SrtpRequired)),
     ] {
         ours.previous = Some(offer(&ours));
-        let accepted = accept_answer(&phone(&[section]), &ours);
+        let accepted = accept_answer(&phone_sdp(&[section]), &ours);
         let accepted = accepted.map(|accepted| accepted.srtp);
         assert_eq!(accepted, expected.map_err(NegotiateError::Refused));
     }
@@ -152,7 +152,7 @@ fn local_key_is_stable_across_remote_rekey() {
     let offer_with = |byte: u8, extra: &str| {
         let key = BASE64.encode([byte; 30]);
         let line = format!("a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:{key}");
-        phone(&["m=audio 4000 RTP/SAVP 8", &line, extra])
+        phone_sdp(&["m=audio 4000 RTP/SAVP 8", &line, extra])
     };
     let mut ours = required_srtp();
     let first = answer(&offer_with(1, "a=sendrecv"), &ours).expect("negotiation succeeds");
@@ -173,7 +173,7 @@ fn local_key_is_stable_across_remote_rekey() {
 
 #[test]
 fn fax_is_refused_when_srtp_is_required() {
-    let fax = phone(&["m=image 4100 udptl t38"]);
+    let fax = phone_sdp(&["m=image 4100 udptl t38"]);
     for (ours, expected) in [(optional_srtp(), true), (required_srtp(), false)] {
         let with_fax = LocalMedia { fax: Some(T38Params::default()), previous: Some(offer(&ours)), ..ours };
         let answered = answer(&fax, &with_fax);

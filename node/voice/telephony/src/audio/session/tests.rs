@@ -38,7 +38,7 @@ fn session(engine: &Engine, codecs: &[Codec]) -> MediaSession {
 }
 
 /// The SDP of a phone with these payload types.
-fn phone(formats: &str) -> String {
+fn phone_sdp(formats: &str) -> String {
     format!(
         "v=0\r\no=- 1 1 IN IP4 127.0.0.9\r\ns=-\r\nc=IN IP4 127.0.0.9\r\nt=0 0\r\n\
          m=audio 4000 RTP/AVP {formats}\r\n"
@@ -58,14 +58,14 @@ fn caller_gets_wideband_only_if_the_other_party_supports_it() {
         (OPUS_PAYLOADS, Some(G722), PCMU),
         (OPUS_PAYLOADS, None, PCMU),
     ] {
-        let offer = Offer::parse(Some(&phone(offered))).expect("compatible SDP");
+        let offer = Offer::parse(Some(&phone_sdp(offered))).expect("compatible SDP");
         let mut session = session(&engine, &offer.codecs);
         session.prefer_codec(other);
-        session.answer(&engine, &phone(offered)).expect("compatible SDP");
+        session.answer(&engine, &phone_sdp(offered)).expect("compatible SDP");
         assert_eq!(session.codec(), expected, "{offered} {other:?}");
         engine.close(leg_key(LegId(1))).expect("open");
     }
-    let twice = phone("96 98 0\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:98 opus/48000/2");
+    let twice = phone_sdp("96 98 0\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:98 opus/48000/2");
     assert_eq!(Offer::parse(Some(&twice)).expect("compatible SDP").codecs, [OPUS, PCMU]);
     let late = Offer::parse(None).expect("we make the offer");
     assert_eq!(late.codecs, [PCMU, PCMA]);
@@ -77,7 +77,7 @@ fn opus_survives_failover() {
     let mut before = session(&engine, &[OPUS, PCMA]);
     let offer = before.offer();
     assert!(offer.contains("RTP/AVP 107 8 0 101 102\r\n"), "{offer}");
-    before.accept_answer(&engine, &phone(OPUS_PAYLOADS)).expect("compatible SDP");
+    before.accept_answer(&engine, &phone_sdp(OPUS_PAYLOADS)).expect("compatible SDP");
     let (ours, theirs) = before.descriptions();
     let stored = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far_end = FarEnd::UNKNOWN;
@@ -96,9 +96,9 @@ fn codec_survives_reoffers_and_failover() {
     let engine = engine(31_900);
     let mut before = session(&engine, &[G722, PCMA]);
     assert!(before.offer().contains("RTP/AVP 9 8 0 "));
-    before.accept_answer(&engine, &phone("9 0")).expect("compatible SDP");
+    before.accept_answer(&engine, &phone_sdp("9 0")).expect("compatible SDP");
     // The phone re-offers the same codecs in another order, and we answer with the active one.
-    assert!(before.stage_offer(&phone("0 9")).expect("compatible SDP"));
+    assert!(before.stage_offer(&phone_sdp("0 9")).expect("compatible SDP"));
     before.commit_offer(&engine).expect("an answer");
     assert_eq!(before.codecs(), [G722, PCMA, PCMU]);
     let (ours, theirs) = before.descriptions();
@@ -108,11 +108,11 @@ fn codec_survives_reoffers_and_failover() {
     let mut after = after.expect("resumes");
     assert_eq!(after.codec(), G722);
     // The phone switches to G.711. From then on we no longer offer G.722, but still accept it.
-    assert!(!after.stage_offer(&phone("0")).expect("compatible SDP"));
+    assert!(!after.stage_offer(&phone_sdp("0")).expect("compatible SDP"));
     assert_eq!(after.codec(), PCMU);
     after.commit_offer(&engine).expect("an answer");
     assert_eq!(after.codecs(), [PCMU, PCMA]);
-    assert!(!after.stage_offer(&phone("9")).expect("compatible SDP"));
+    assert!(!after.stage_offer(&phone_sdp("9")).expect("compatible SDP"));
     assert_eq!(after.codec(), G722);
 }
 
@@ -120,10 +120,10 @@ fn codec_survives_reoffers_and_failover() {
 fn t38_replaces_audio_only_when_negotiated() {
     let engine = engine(31_920);
     let fax = T38Params { version: Some(0), ..T38Params::default() };
-    let gateway = phone("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
+    let gateway = phone_sdp("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
     let mut session = session(&engine, &[PCMA]);
     session.offer();
-    session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
+    session.accept_answer(&engine, &phone_sdp("8")).expect("compatible SDP");
     assert!(session.stage_offer(&gateway).is_err(), "the other party has not accepted T.38");
 
     assert!(session.propose_fax(fax.clone()).contains("m=image"));
@@ -151,7 +151,7 @@ fn t38_replaces_audio_only_when_negotiated() {
     let result = after.accept_proposal_answer(&engine, &gateway);
     assert!(result.is_err() && after.fax().is_some());
     after.propose_audio(vec![PCMA]);
-    after.accept_proposal_answer(&engine, &phone("8")).expect("compatible SDP");
+    after.accept_proposal_answer(&engine, &phone_sdp("8")).expect("compatible SDP");
     assert_eq!((after.fax(), after.codec()), (None, PCMA));
 }
 
@@ -160,10 +160,10 @@ fn remote_reoffer_may_cross_our_offer() {
     let engine = engine(31_940);
     let mut session = session(&engine, &[PCMA]);
     session.offer();
-    session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
+    session.accept_answer(&engine, &phone_sdp("8")).expect("compatible SDP");
     let version = |sdp: &str| sdp.split(' ').nth(2)?.parse::<u64>().ok();
     assert_eq!(version(&session.propose_audio(vec![PCMU])), Some(2));
-    let hold = phone("8") + "a=sendonly\r\n";
+    let hold = phone_sdp("8") + "a=sendonly\r\n";
     assert!(!session.stage_offer(&hold).expect("compatible SDP"));
     let answer = session.commit_offer(&engine).expect("an answer");
     assert_eq!(version(&answer), Some(3), "version 2 is already used");
@@ -176,7 +176,9 @@ fn remote_reoffer_may_cross_our_offer() {
 fn far_end_without_telephone_events_uses_inband_dtmf() {
     let engine = engine(31_960);
     let events = "a=rtpmap:101 telephone-event/8000\r\n";
-    for (answer, mode) in [(phone("8 101") + events, TrunkDtmfMode::Events), (phone("8"), TrunkDtmfMode::Inband)] {
+    for (answer, mode) in
+        [(phone_sdp("8 101") + events, TrunkDtmfMode::Events), (phone_sdp("8"), TrunkDtmfMode::Inband)]
+    {
         let mut session = session(&engine, &[PCMA]);
         session.offer();
         assert_eq!(session.dtmf_mode(), TrunkDtmfMode::Events, "until it answers");

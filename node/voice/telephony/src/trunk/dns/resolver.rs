@@ -195,8 +195,8 @@ async fn resolve_targets(
                 last_error = Some(reason);
                 let stale = previous.iter().flat_map(|previous| &previous.list);
                 let mut stale = stale.filter(|stale| stale.name == name);
-                let stale = stale.next().into_iter().flat_map(|stale| &stale.addresses);
-                let stale = stale.map(|stale| SocketAddr::new(stale.ip(), service.port));
+                let stale = stale.next().into_iter().flat_map(|server| &server.addresses);
+                let stale = stale.map(|addr| SocketAddr::new(addr.ip(), service.port));
                 stale.collect()
             }
         };

@@ -1,9 +1,9 @@
-//! Leak checks on the survivor.
+//! Leak checks on the survivor, the node that is never killed.
 //!
-//! Three bounded caches take hours to fill and would hide a leak: the store's, the SIP traces and SQLite's page cache.
-//! The heap excluding them must be flat in two measurements: the trend under load, which also catches memory that is
-//! freed only when traffic stops, and the difference between the idle periods after the warm-up and at the end, which
-//! also catches a one-off step.
+//! Three bounded caches take hours to fill and would hide a leak: the store's caches, the SIP traces and SQLite's page
+//! cache. They are subtracted from the heap size, and the remainder must stay flat in two measurements. The trend under
+//! load also catches memory that is freed only when traffic stops. The difference between two idle periods, one after
+//! the warm-up and one at the end, also catches a one-off increase.
 
 use std::fmt;
 use std::fs;
@@ -16,15 +16,16 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use super::SURVIVOR;
 
 const MIB: f64 = 1_048_576.0;
-/// The heap's growth after the warm-up. The store's gauge omits the unused part of each memtable's 1 MiB arena block,
-/// which limits the resolution. In an hour's run, this is under 1 KiB per call, or per conversation.
+/// The maximum heap growth after the warm-up. The store's gauge omits the unused part of each memtable's 1 MiB arena
+/// block, which limits the precision. In a one-hour run, this limit is under 1 KiB per call or conversation.
 const HEAP_GROWTH_MIB_MAX: f64 = 4.0;
-/// Pooled connections come and go. A leak of one task or socket per kill exceeds this.
+/// The maximum growth in tasks and descriptors. It allows for fluctuating connection pools, but a leak of one task or
+/// socket per kill exceeds it.
 const HANDLE_GROWTH_MAX: f64 = 10.0;
-/// The growth of resident memory beyond the allocated bytes, as a proportion of them: fragmentation, or leaked
-/// mappings.
+/// The maximum growth of resident memory that allocations do not account for, as a fraction of the allocated bytes.
+/// Such growth indicates fragmentation or leaked mappings.
 const OVERHEAD_GROWTH_MAX: f64 = 0.1;
-/// Legs are released after 64 · T1, and idle connections within this time.
+/// Long enough for ended legs to be released (64 · T1) and for idle connections to close.
 const SETTLING_TIME: Duration = Duration::from_secs(90);
 const IDLE_SAMPLING_TIME: Duration = Duration::from_secs(20);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
@@ -59,7 +60,8 @@ impl Usage {
         usage
     }
 
-    /// The sample with the median heap, which ignores flushes and compactions.
+    /// Samples usage until `end`, and returns the sample with the median heap size, which filters out flushes and
+    /// compactions.
     pub fn median_until(cluster: &NetnsCluster, end: Instant) -> Self {
         let sample = || eventually(2 * DEADLINE, "the survivor's metrics", || Self::read(cluster));
         let mut samples = vec![sample()];
@@ -126,8 +128,9 @@ impl fmt::Display for Usage {
     }
 }
 
-/// Checks the trend of one sample a minute. The median of all pairwise slopes (Theil–Sen) ignores outliers.
-pub fn heap_leak(samples_mib: &[f64]) -> Option<String> {
+/// Checks the trend of the heap samples, taken once a minute. The slope is the median of all pairwise slopes
+/// (Theil–Sen), which is robust to outliers.
+pub fn detect_heap_leak(samples_mib: &[f64]) -> Option<String> {
     let minutes = samples_mib.len();
     if minutes < 2 {
         return None;
@@ -145,8 +148,9 @@ fn number_after(text: &str, prefix: &str) -> Option<f64> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// An estimate, since no gauge reports it: the reporting feed has written every page, so all are cached up to the
-/// limit. The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
+/// Estimates the size of SQLite's page cache, which no gauge reports. The reporting feed has written every page, so all
+/// pages are cached, up to the cache limit. The page count is read from offset 20 of the WAL index, because the
+/// database file lags until a checkpoint.
 fn page_cache_bytes(cluster: &NetnsCluster) -> Option<f64> {
     let index = fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
     let pages = u32::from_ne_bytes(*index.get(20..)?.first_chunk()?);
@@ -161,6 +165,6 @@ fn heap_trend_distinguishes_slow_leak_from_noise() {
         let kib = |minute: u32| 50_000 + sawtooth(minute) + spike(minute) + minute * kib_per_minute;
         (0..45).map(|minute| f64::from(kib(minute)) / 1_024.0).collect()
     };
-    assert_eq!(heap_leak(&heap(0)), None);
-    assert!(heap_leak(&heap(100)).is_some());
+    assert_eq!(detect_heap_leak(&heap(0)), None);
+    assert!(detect_heap_leak(&heap(100)).is_some());
 }

@@ -16,15 +16,15 @@ pub struct Stored(pub BTreeMap<&'static str, Vec<Value>>);
 
 impl Stored {
     pub fn read(api: &Api) -> Self {
-        let conversations = paged(api, "interactions?state=all&limit=200", "before", "id");
+        let conversations = fetch_all_pages(api, "interactions?state=all&limit=200", "before", "id");
         let transcript =
             |conversation: &Value| list(api, &format!("interactions/{}/messages", field(conversation, "id")));
         let messages = conversations.iter().flat_map(transcript).collect();
-        let mut recordings = paged(api, "recordings?last=200", "before", "cursor");
+        let mut recordings = fetch_all_pages(api, "recordings?last=200", "before", "cursor");
         let mut voicemails: Vec<Value> = MAILBOXES.flat_map(|name| list(api, &format!("mailboxes/{name}"))).collect();
         add_audio(api, "recordings", &mut recordings);
         add_audio(api, "voicemails", &mut voicemails);
-        let mut faxes = paged(api, "faxes?limit=100", "after", "id");
+        let mut faxes = fetch_all_pages(api, "faxes?limit=100", "after", "id");
         for fax in &mut faxes {
             let pdf = api.download(field(fax, "pdf"));
             fax["digest"] = json!(pdf.ok().map(|pdf| digest(&pages::from_pdf(&pdf).concat())));
@@ -40,7 +40,7 @@ impl Stored {
         ]))
     }
 
-    /// Indexes the rows of a kind by a field, and returns the lookup.
+    /// Indexes the rows of `kind` by the field `key`, and returns a lookup function.
     pub fn index<'a>(&'a self, kind: &str, key: &str) -> impl Fn(&str) -> Vec<&'a Value> + use<'a> {
         let mut index = BTreeMap::<&str, Vec<&Value>>::new();
         for row in &self.0[kind] {
@@ -66,7 +66,8 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
             }
             Err(error) => println!("  no audio for {}: {error}", row["id"]),
         }
-        // The download marks a voicemail as heard, and a restored node has the only copy.
+        // Drop fields that differ after a restore: downloading marks a voicemail as heard, and a restored node holds
+        // the only replica.
         row["heard_at"].take();
         row["copies"].take();
         // The length is committed a few seconds after the call, and the digest covers it anyway.
@@ -78,8 +79,9 @@ fn list(api: &Api, path: &str) -> Vec<Value> {
     eventually(2 * DEADLINE, path, || api.list(&format!("/v1/{path}")))
 }
 
-/// `parameter` takes the `cursor` field of the previous page's last row.
-fn paged(api: &Api, path: &str, parameter: &str, cursor: &str) -> Vec<Value> {
+/// Fetches all pages of a list. Each request sets the query parameter `parameter` to the `cursor` field of the previous
+/// page's last row.
+fn fetch_all_pages(api: &Api, path: &str, parameter: &str, cursor: &str) -> Vec<Value> {
     let next = |page: &Vec<Value>| Some(list(api, &format!("{path}&{parameter}={}", field(page.last()?, cursor))));
     std::iter::successors(Some(list(api, path)), next).flatten().collect()
 }

@@ -1,4 +1,4 @@
-//! An SMTP submission server. It does not deduplicate by Message-ID.
+//! A mock SMTP submission server. It does not deduplicate by Message-ID.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -19,14 +19,14 @@ pub(super) fn error(outage: Outage) -> &'static str {
     }
 }
 
-/// The recipient's domain selects the cell.
+/// Serves one SMTP session. The recipient's domain selects the provider that handles each message.
 pub(super) fn session(stream: &TcpStream, cells: &[Arc<Provider>]) -> io::Result<()> {
     let expired = Outage::ExpiredCredentials;
     let is_expired = cells.iter().any(|cell| cell.outage() == Some(expired));
     let login = if is_expired { error(expired) } else { LOGGED_IN };
     serve_session(stream, login, |recipient, message| {
         let cell = cells.iter().find(|cell| recipient.contains(&format!("@{}.", cell.kind.name)))?;
-        let item = recipient_in(recipient).or_else(|| attachment(message))?;
+        let item = recipient_in(recipient).or_else(|| attachment_item_name(message))?;
         match cell.handle(&item, None) {
             Reply::Accept => Some(QUEUED),
             Reply::Refuse(outage) => Some(error(outage)),
@@ -74,8 +74,8 @@ pub fn serve_session(
     }
 }
 
-/// The recording, fax or report period that the attachment is named after.
-fn attachment(message: &str) -> Option<String> {
+/// Extracts the recording ID, fax ID or report period from the attachment's file name.
+fn attachment_item_name(message: &str) -> Option<String> {
     let (stem, _) = message.split_once("filename=\"")?.1.split_once('.')?;
     stem.rsplit(' ').next().map(str::to_owned)
 }

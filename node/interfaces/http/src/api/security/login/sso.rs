@@ -1,4 +1,4 @@
-//! Single sign-on: the browser redirects to and from the identity provider.
+//! Single sign-on: the browser redirects to the identity provider and back.
 
 use axum::Json;
 use axum::extract::{ConnectInfo, Query};
@@ -28,7 +28,8 @@ pub(super) async fn begin(
     Body(request): Body<SsoBeginRequest>,
 ) -> Result<Response, ApiError> {
     cookie::require_own_page(&headers)?;
-    // The provider accepts only registered redirect URIs, and the cookie returns only to this host.
+    // The Origin header can be trusted here: the provider accepts only registered redirect URIs, and the cookie is sent
+    // back only to this host.
     let origin = cookie::header_text(&headers, "origin")
         .ok_or_else(|| ApiError::bad_request("missing Origin header", "use the login page"))?;
     let next = request.next.filter(|path| is_local_path(path)).unwrap_or_else(|| "/".to_owned());
@@ -64,7 +65,7 @@ pub(super) async fn callback(
     };
     let result = match query.code {
         Some(grant) => oidc::finish(&context, &pending, grant, peer.0.ip()).await,
-        None => Err(oidc::failure(&format!("the provider returned {:.100}", query.error))),
+        None => Err(oidc::sso_failure_error(&format!("the provider returned {:.100}", query.error))),
     };
     let origin = Some(pending.origin.as_str());
     let mut cookies = vec![cookie::set(cookie::SSO, "", 0, origin)];
