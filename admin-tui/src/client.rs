@@ -1,5 +1,5 @@
 //! API client with failover. Requests go to the attached node first, then to the others in order; configured nodes come
-//! before those discovered by [`crate::nodes`].
+//! before those discovered by [`crate::discovery`].
 //!
 //! A read fails over whenever there is no response. A write fails over only if it definitely was not executed (no
 //! connection, or 503), or if its idempotency key makes a retry safe.

@@ -53,7 +53,7 @@ impl Replay {
         Self { machine, overlay: Overlay::new(stored.clone()), stored }
     }
 
-    /// Stores the result of [`crate::copy::CopiedRows::encoded`].
+    /// Stores the result of [`crate::online_copy::CopiedRows::encoded`].
     pub fn add_rows(&mut self, encoded: &[u8]) -> Result<(), String> {
         let chunk: Chunk = decode("rows", encoded).map_err(|error| error.to_string())?;
         let (store, mut batch) = (self.stored.store(), WriteBatch::default());

@@ -77,7 +77,7 @@ pub(crate) fn outbox_prefix(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'o'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
-/// Like [`outbox_prefix`], without campaign messages.
+/// Like `outbox_prefix`, without campaign messages.
 pub fn priority_outbox_prefix(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'n'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }

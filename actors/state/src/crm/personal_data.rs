@@ -88,7 +88,7 @@ pub struct SubjectScanner<'a> {
     pub tenant: &'a TenantId,
     site: &'a Site,
     pub person: &'a DataSubject,
-    /// The numbers that identify the person in some rows. [`Self::narrowed`] selects those for one row.
+    /// The numbers that identify the person in some rows. `narrowed` selects those for one row.
     pub numbers: Vec<String>,
     /// Likewise, the e-mail addresses.
     pub emails: Vec<String>,

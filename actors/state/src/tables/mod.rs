@@ -1,7 +1,7 @@
 //! The declaration of every table: its key, feature level, client, data subject, parent and retention.
 //!
 //! Erasure, the data access export, expiry, cascading deletes and the retention page of the docs are all derived from
-//! these declarations. Use a typed constant such as [`calls::CDR`] for a known table, and [`all`] or [`declaration`]
+//! these declarations. Use a typed constant such as [`calls::CDR`] for a known table, and [`all`] or [`declaration()`]
 //! for any table.
 
 /// Registers a module's table declarations. An in-memory table also names its row type, key type and `State` field.

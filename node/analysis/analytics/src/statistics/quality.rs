@@ -55,7 +55,7 @@ pub fn totals_by_group(
     totals.collect()
 }
 
-/// Loads quality scores for [`crate::statistics::intervals`] to include. Live views skip this read.
+/// Loads quality scores for [`crate::statistics::intervals()`] to include. Live views skip this read.
 pub fn with_scores(
     rows: &dyn RowsRead,
     mut sources: Vec<StatsSource>,

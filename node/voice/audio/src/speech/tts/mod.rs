@@ -1,7 +1,7 @@
 //! Text-to-speech through a local command: espeak-ng, unless the node file names another.
 //!
-//! A site's static texts are synthesised when it is applied ([`site`]). Values known only during a call are synthesised
-//! on demand ([`TtsEngine`]) and spliced between the static parts ([`render`]).
+//! A site's static texts are synthesised when it is applied ([`static_prompts`]). Values known only during a call are
+//! synthesised on demand ([`TtsEngine`]) and spliced between the static parts ([`render`]).
 //!
 //! Invariants: text is passed on stdin, and on the command line only if the node file requests it; synthesis time,
 //! output size and the number of concurrent processes are bounded.
