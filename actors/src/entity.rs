@@ -171,6 +171,6 @@ impl<E: Entity> Actor for EntityActor<E> {
 
 /// Unwinds like a panic. It bypasses the panic hook, so that the log does not report a drill as a defect.
 pub(crate) fn inject_panic() -> ! {
-    tracing::warn!("crashing an actor on request");
+    tracing::warn!("injecting an actor panic");
     std::panic::resume_unwind(Box::new("injected panic"))
 }

@@ -120,7 +120,7 @@ impl ClusterJobs {
         match self.commands.propose(&command, PROPOSE_TIMEOUT).await {
             Ok(Reply::Done) => info!(node = %self.node, incarnation, "this node is up"),
             Ok(other) => warn!(?other, "node-up command rejected"),
-            Err(error) => debug!(%error, "this node is not up yet"),
+            Err(error) => debug!(%error, "node-up command not committed yet"),
         }
     }
 

@@ -253,7 +253,7 @@ impl Core {
             // probably lost its record of the membership, and the entries that it has written since must not be merged
             // with the other nodes' log.
             task::spawn(self.clone().check_with_unknown_voter(from));
-            return Err("this node knows of no other voter".to_owned());
+            return Err("no other voters are known to this node".to_owned());
         }
         Ok(())
     }

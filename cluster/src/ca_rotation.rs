@@ -178,7 +178,7 @@ impl Core {
             }
             identity = identity.with_cas(set);
             identity.replace(&self.data_dir)?;
-            tracing::info!(version, "stored a step of the CA rotation");
+            tracing::info!(version, "CA rotation step persisted");
         }
         self.transport.reload(identity)
     }

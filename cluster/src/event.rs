@@ -61,7 +61,7 @@ pub enum FenceReason {
     TooOld(u32),
     /// The other nodes define the open feature level differently.
     #[error(
-        "SW0428: this build ({ours}) cannot run with that of node {node} ({theirs}): they define \
+        "SW0428: this build ({ours}) is incompatible with the build of node {node} ({theirs}): they define \
          feature level {level} differently"
     )]
     Incompatible {

@@ -125,6 +125,6 @@ fn stream_kind_numbers_are_stable() {
     ];
     for (number, name) in (1..).zip(names) {
         let kind = StreamKind::from_byte(number).map(|kind| format!("{kind:?}"));
-        assert_eq!(kind.as_deref(), Some(name), "{number} is on the wire");
+        assert_eq!(kind.as_deref(), Some(name), "stream kind {number} is part of the wire format");
     }
 }

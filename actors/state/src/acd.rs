@@ -166,11 +166,11 @@ impl State {
             let queue = (row.tenant.clone(), row.queue.clone());
             let positions = self.waiting.get(&queue);
             if positions.is_some_and(|positions| positions.contains_key(&row.order)) {
-                violations.push(format!("a place kept in {} is taken", row.queue));
+                violations.push(format!("a saved position in queue {} is occupied", row.queue));
             }
         }
         if self.saved_positions.len() > limits::SAVED_POSITIONS {
-            violations.push(String::from("more places are kept than may be"));
+            violations.push(String::from("saved queue positions exceed the limit"));
         }
     }
 

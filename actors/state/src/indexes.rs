@@ -10,16 +10,16 @@ impl State {
         let rebuilt = self.rebuild_indexes();
         for (is_equal, name) in [
             (rebuilt.moved == self.moved, "moved calls"),
-            (rebuilt.joined == self.joined, "legs that joined other calls"),
+            (rebuilt.joined == self.joined, "joined legs"),
             (rebuilt.emergencies == self.emergencies, "emergency calls"),
-            (rebuilt.undialled == self.undialled, "emergency calls to dial"),
+            (rebuilt.undialled == self.undialled, "undialled emergency calls"),
             (rebuilt.waiting == self.waiting, "waiting calls"),
-            (rebuilt.lines == self.lines, "places in queues"),
-            (rebuilt.extension_calls == self.extension_calls, "phones in calls"),
-            (rebuilt.stations == self.stations, "agents at extensions"),
+            (rebuilt.lines == self.lines, "queue positions"),
+            (rebuilt.extension_calls == self.extension_calls, "calls by extension"),
+            (rebuilt.stations == self.stations, "agents by extension"),
         ] {
             if !is_equal {
-                violations.push(format!("the {name} differ from the rows"));
+                violations.push(format!("the index of {name} differs from the rows"));
             }
         }
     }

@@ -191,7 +191,7 @@ impl State {
         for agent in self.agents.values() {
             let sum: u64 = agent.times_at(now).iter().sum();
             if sum != agent.work_ms_at(now) {
-                violations.push(format!("the times of agent {} do not add up", agent.id));
+                violations.push(format!("the state times of agent {} do not sum to the logged-in time", agent.id));
             }
             let is_signed_out = agent.reported_state == AgentState::SignedOut;
             if is_signed_out == agent.signed_in_since.is_some() {

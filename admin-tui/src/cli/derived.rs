@@ -165,7 +165,7 @@ fn add_verbs(mut family: Command) -> Command {
     for verb in VERBS.iter().filter(|verb| verb.family == noun) {
         if let Some(after) = verb.after {
             let position = family.get_subcommands().position(|command| command.get_name() == after);
-            index = position.expect("`after` names a verb of the family") + 1;
+            index = position.expect("`after` names a subcommand in this group") + 1;
         }
         // Clap can only append subcommands, so append a placeholder, then put the new verb at `index` and shift the
         // later ones down.

@@ -27,12 +27,12 @@ pub fn records<'v>(
     };
     let mut writer = csv::WriterBuilder::new().flexible(true).from_writer(Vec::new());
     let header = header.iter().map(|name| escape(&name.as_ref().into()));
-    writer.write_record(header).expect("writing into memory");
+    writer.write_record(header).expect("writing to a Vec cannot fail");
     for row in rows {
-        writer.write_record(row.into_iter().map(escape)).expect("writing into memory");
+        writer.write_record(row.into_iter().map(escape)).expect("writing to a Vec cannot fail");
     }
-    let bytes = writer.into_inner().expect("flushing into memory");
-    String::from_utf8(bytes).expect("CSV of strings is a string")
+    let bytes = writer.into_inner().expect("flushing to a Vec cannot fail");
+    String::from_utf8(bytes).expect("CSV output is valid UTF-8")
 }
 
 fn cell(value: &Value) -> String {

@@ -203,7 +203,7 @@ pub fn label(field: &str) -> Option<&'static str> {
     Some(match field {
         "again" => "awaiting retry",
         "again_at" => "follow-up at",
-        "aged" => "aged to the front",
+        "aged" => "prioritised by ageing",
         "aht_ms" => "AHT",
         "anybody" => "any agent",
         "asa_ms" => "ASA",

@@ -189,7 +189,7 @@ async fn find_leader(peers: &Peers) -> Result<NodeNumber, RepairError> {
                 Err(error) => error.to_string(),
             });
             let states = states.reduce(|all, state| format!("{all}, {state}"));
-            return Err(RepairError::NoSource(states.unwrap_or_else(|| "none was found".to_owned())));
+            return Err(RepairError::NoSource(states.unwrap_or_else(|| "no peers found".to_owned())));
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
@@ -231,7 +231,7 @@ fn safe_incarnation_and_vote(
     let votes = peers().flat_map(|peer| peer.votes.iter().copied()).chain(local_vote);
     // Votes are only partially ordered, so `max` is not available.
     let highest = votes.reduce(|highest, vote| if vote > highest { vote } else { highest });
-    Ok((incarnation, highest.ok_or_else(|| RepairError::NoSource("no peer responds".to_owned()))?))
+    Ok((incarnation, highest.ok_or_else(|| RepairError::NoSource("no peer responded".to_owned()))?))
 }
 
 #[cfg(test)]

@@ -547,7 +547,7 @@ impl Transport {
                         "SW0442: rejected a peer without a cluster certificate"
                     );
                 }
-                connection.close(wire::CLOSE_REFUSED, b"no certificate of this cluster");
+                connection.close(wire::CLOSE_REFUSED, b"no cluster certificate");
             }
         }
     }
@@ -567,7 +567,7 @@ impl Transport {
         let (mut send, body) = match self.pre_auth.acquire(source).run_until_evicted(request).await {
             Some(Ok(Some(received))) => received,
             Some(Ok(None)) => return,
-            Some(Err(_)) => return connection.close(wire::CLOSE_REFUSED, b"too slow"),
+            Some(Err(_)) => return connection.close(wire::CLOSE_REFUSED, b"request timed out"),
             None => return connection.close(wire::CLOSE_REFUSED, BUSY),
         };
         let response = async {

@@ -47,7 +47,7 @@ impl Transport {
         self.redial_if_untrusted(node).await;
         tokio::time::sleep(limits::RETIRED_CONNECTION_DRAIN).await;
         connection.close(wire::CLOSE_GONE, b"CA retired");
-        tracing::info!(node, "closed a connection of a retired CA");
+        tracing::info!(node, "closed a connection authenticated by a retired CA");
     }
 
     async fn redial_if_untrusted(self: &Arc<Self>, node: NodeNumber) {

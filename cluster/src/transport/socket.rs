@@ -30,7 +30,7 @@ pub struct Socket {
 
 impl Socket {
     /// Binds `address`. Must be called within a runtime.
-    #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
+    #[expect(deprecated, reason = "safe because the socket owns its descriptor")]
     pub fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::bind(address)?;
         Ok(Self {

@@ -183,7 +183,7 @@ impl State {
         }
         for (key, row) in &self.spending {
             if row.calls != calls.get(key).copied().unwrap_or_default() {
-                violations.push(format!("the calls of {} differ from its bills", key.1));
+                violations.push(format!("the call count of {} differs from its number of bills", key.1));
             }
         }
     }

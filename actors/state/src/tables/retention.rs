@@ -148,7 +148,7 @@ impl<R> fmt::Display for Retention<R> {
                 Period::Fixed(DAY_MS) => write!(out, "one day"),
                 Period::Fixed(ms) => write!(out, "{} days", ms.div_ceil(DAY_MS)),
             },
-            Self::Cascade(_) | Self::WithParent => write!(out, "as long as what they belong to"),
+            Self::Cascade(_) | Self::WithParent => write!(out, "same as the parent record"),
             Self::Until(event) => write!(out, "until {event}"),
             Self::Forever => write!(out, "indefinitely"),
         }

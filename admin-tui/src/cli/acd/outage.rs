@@ -91,7 +91,7 @@ fn sole_outage_id(session: &Session) -> Result<String, Failure> {
         [] => Err(Failure::usage("no outage is active", "it may have expired; see `strowger outage list`")),
         outages => Err(Failure::usage(
             format!("{} outages are active", outages.len()),
-            "give an ID from `strowger outage list`",
+            "specify an ID from `strowger outage list`",
         )),
     }
 }
@@ -101,7 +101,7 @@ fn read_audio_file(path: &Path) -> Result<OutageFile, Failure> {
     let limit = u64::try_from(OUTAGE_FILE_BYTES_MAX + 1).unwrap_or(u64::MAX);
     let mut bytes = Vec::new();
     File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)).map_err(|error| {
-        Failure::usage(format!("cannot read {}: {error}", path.display()), "give --file the path of an audio file")
+        Failure::usage(format!("cannot read {}: {error}", path.display()), "pass the path of an audio file to --file")
     })?;
     Ok(OutageFile {
         name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),

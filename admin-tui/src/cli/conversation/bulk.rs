@@ -98,7 +98,7 @@ impl SelectionFilter {
         let has_blank =
             query.iter().map(|(_, value)| value).chain([&self.subject]).flatten().any(|value| value.trim().is_empty());
         if has_blank {
-            return Err(Failure::usage("a filter is empty", "give it a value, or omit it"));
+            return Err(Failure::usage("a filter is empty", "specify a value, or omit the filter"));
         }
         let subject = self.subject.as_deref().unwrap_or_default().to_lowercase();
         let mut ids = Vec::new();
@@ -139,7 +139,7 @@ impl ProblemSelection {
             let matching = listed.iter().filter(|problem| problem.interaction.eq_ignore_ascii_case(id));
             let seqs: Vec<u32> = seq.map_or_else(|| matching.map(|problem| problem.seq).collect(), |seq| vec![seq]);
             if seqs.is_empty() {
-                let what = format!("{id} has no problem message");
+                let what = format!("{id} has no messages with delivery problems");
                 return Err(Failure::usage(what, "list them with `strowger interaction problems`"));
             }
             items.extend(seqs.into_iter().map(|seq| item(id, seq)));

@@ -179,7 +179,7 @@ fn describe_erasure(erasure: &Erasure) -> String {
     for backup in &erasure.backups {
         let expiry = match &backup.expires_at {
             Some(at) => format!("expires around {at}"),
-            None => "manual backup, delete it yourself".to_owned(),
+            None => "manual backup, not deleted automatically".to_owned(),
         };
         let (node, directory, taken) = (&backup.node, &backup.directory, &backup.taken_at);
         lines.push(format!("  backup of {taken} on {node}, {directory}: {expiry}"));

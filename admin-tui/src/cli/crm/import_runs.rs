@@ -63,7 +63,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     let skipped = session.client.call(ops::import_skipped(&run.id).json_items())?;
     if session.output == Output::Table {
         session.print(&format!(
-            "{} rows removed, {} restored, {} DNC entries removed, {} spared\n",
+            "{} rows removed, {} restored, {} DNC entries removed, {} skipped\n",
             run.removed, run.restored, run.dnc_removed, run.skipped
         ))?;
         if !skipped.is_empty() {
@@ -76,7 +76,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     }
     let listed = if session.output == Output::Csv { 0 } else { skipped.len() as u64 };
     if run.skipped > listed {
-        eprintln!("to list all spared rows: strowger import spared {}", sanitise(&run.id));
+        eprintln!("to list all skipped rows: strowger import spared {}", sanitise(&run.id));
     }
     Ok(Exit::Done)
 }
@@ -93,10 +93,10 @@ fn await_undo(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failur
         }
         if reported.0.elapsed() >= PROGRESS_INTERVAL {
             let hint = match run.remaining == reported.1 {
-                true => "; an undo waits for pending erasures, see `strowger customer erasures`",
+                true => "; any pending erasures must finish first, see `strowger customer erasures`",
                 false => "",
             };
-            eprintln!("{} changes left{hint}", run.remaining);
+            eprintln!("{} changes remaining{hint}", run.remaining);
             reported = (Instant::now(), run.remaining);
         }
     }

@@ -87,6 +87,6 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
         Ok(_) => format!("{} is too large", path.display()),
         Err(error) => format!("cannot read {}: {error}", path.display()),
     };
-    let next = format!("give the number, then a PDF or TIFF file of at most {} MB", FAX_FILE_BYTES_MAX >> 20);
+    let next = format!("specify the number, then a PDF or TIFF file of at most {} MB", FAX_FILE_BYTES_MAX >> 20);
     Err(Failure::Usage { what, next })
 }

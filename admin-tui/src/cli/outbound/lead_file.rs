@@ -152,7 +152,7 @@ impl LeadFile {
             self.table.notes.push(note.to_owned());
         } else if !self.shared_ids.is_empty() {
             let count = self.shared_ids.len();
-            self.table.notes.push(format!("IDs that many leads share are not used to match them (such IDs: {count})"));
+            self.table.notes.push(format!("IDs shared by many leads are ignored for matching (shared IDs: {count})"));
         }
         Ok(())
     }

@@ -135,7 +135,7 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
     };
     if !has_lists {
         note!(
-            "warning: below feature level 3, columns and alternate numbers are not stored, and finished people are not skipped"
+            "warning: below feature level 3, columns and alternate numbers are not stored, and finished leads are not skipped"
         );
     }
     if let Some(preview) = &mut import.preview {
@@ -191,7 +191,7 @@ impl Import<'_> {
             {
                 let Some(chosen) = self.args.doubtful else {
                     if !is_first_pass {
-                        let reason = format!("{review_reason}; settle it with --doubtful dial, finished or dnc");
+                        let reason = format!("{review_reason}; resolve it with --doubtful dial, finished or dnc");
                         failed.push(CustomerReject { line: row.line, reason });
                     }
                     continue;
@@ -259,7 +259,7 @@ impl Import<'_> {
         };
         (preview.bytes, preview.requests) = (0, preview.requests + 1);
         if preview.requests == 2 {
-            note!("warning: this file is previewed in parts; a duplicate of a row in another part counts as new");
+            note!("warning: this file is previewed in batches; duplicates across batches count as new");
         }
         let sources = std::mem::take(&mut preview.sources);
         let body = TaskPreview { list: self.list.map(str::to_owned), uploads: std::mem::take(&mut preview.uploads) };
@@ -377,7 +377,7 @@ impl Import<'_> {
     fn warn(&self) {
         let TasksImported { reached, on_other_lists, .. } = self.total;
         if self.warnings > limits::WARNINGS_SHOWN {
-            note!("warning: {} rows have such warnings", self.warnings);
+            note!("warning: {} rows have warnings in total", self.warnings);
         }
         if reached > 0 {
             note!(
@@ -393,7 +393,7 @@ impl Import<'_> {
         if !self.unknown.is_empty() {
             let listed: Vec<String> = self.unknown.iter().map(|(status, rows)| format!("{status} ({rows})")).collect();
             note!(
-                "unknown statuses, not imported: {}; settle each with --status STATUS=dial, =finished or =dnc",
+                "unknown statuses, not imported: {}; map each with --status STATUS=dial, =finished or =dnc",
                 sanitise(&listed.join(", "))
             );
         }

@@ -167,7 +167,7 @@ fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) ->
     confirm::require_deletion_confirmed(yes, &question)?;
     let deleted = session.client.call(ops::list_delete(campaign, list).json())?;
     eprintln!(
-        "note: finished statuses and DNC marks from this list stay in force. If they were wrong, import those rows again with \
+        "note: finished statuses and DNC marks from this list remain in effect. If they were wrong, import those rows again with \
          --recycle, reopen other lists' leads with `strowger list recycle` and --status, and review `strowger dnc list`"
     );
     match session.output {

@@ -210,7 +210,7 @@ fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, 
         let invalid = |problem: &str| {
             Failure::usage(
                 format!("{problem} rating \"{arg}\""),
-                "give each criterion once, such as greeting=yes solution=4 hold=na",
+                "rate each criterion once, such as greeting=yes solution=4 hold=na",
             )
         };
         let (name, value) = arg.split_once('=').ok_or_else(|| invalid("invalid"))?;

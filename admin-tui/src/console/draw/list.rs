@@ -148,7 +148,7 @@ fn empty_state(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top:
         (0, View::History | View::Search) if grid.has_more => {
             english("no recent match: add a day, such as yesterday or 2026-11-22")
         }
-        (0, _) if grid.has_more => english("no match so far: only part of the list was read"),
+        (0, _) if grid.has_more => english("no match so far: the list is only partly loaded"),
         (0, _) => english("none"),
         _ if grid.has_more => english("no match in the first {n} rows"),
         _ => english("nothing matches the filter"),

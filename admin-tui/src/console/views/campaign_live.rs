@@ -90,7 +90,7 @@ fn survey_lines(ctx: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     let complete = results.responses.get("complete").copied().unwrap_or(0);
     lines.extend(results.quota.map(|quota| ctx.field("quota", cell(&progress(complete, quota)))));
     for count in &results.answers {
-        let answer = count.answer.as_deref().unwrap_or_else(|| ctx.translate("free answer"));
+        let answer = count.answer.as_deref().unwrap_or_else(|| ctx.translate("free-form answer"));
         let quota = count.quota.map(|quota| format!("/{quota}")).unwrap_or_default();
         let text = format!("{} {:3.0}%  {answer}: {}{quota}", bar(count.percent, 100.0), count.percent, count.count);
         let is_full = count.quota.is_some_and(|quota| count.count >= quota);

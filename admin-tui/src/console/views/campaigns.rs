@@ -75,7 +75,7 @@ fn campaign_state_cell(ctx: &ViewContext<'_>, campaign: &Campaign) -> Cell {
     let state_cell = |text: &str| cell(&ctx.scoped_state_label("campaign", text));
     match (campaign.state.as_str(), campaign.wait_reason.as_deref()) {
         ("calling", _) if campaign.open == 0 => cell(ctx.translate("list exhausted")).tone(Tone::Dim),
-        ("calling", _) if campaign.blocked_by.is_some() => cell(ctx.translate("held back")).tone(Tone::Warn),
+        ("calling", _) if campaign.blocked_by.is_some() => cell(ctx.translate("throttled")).tone(Tone::Warn),
         ("calling", None) => state_cell("calling").tone(Tone::Good),
         ("calling", Some("nobody_at_work")) => cell(ctx.translate("unstaffed")).tone(Tone::Bad),
         ("calling", Some("on_pause")) => cell(ctx.translate("agents not ready")).tone(Tone::Warn),

@@ -104,7 +104,7 @@ pub fn detail(ctx: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
     lines.extend(listing.entry.alarm().into_iter().flat_map(|code| cdrs::alarm_lines(ctx, code, id)));
     let noun = listing.entry.operation.name.strip_suffix(" list");
     if let Some(kind) = noun.and_then(rows::linked_kind) {
-        lines.push(plain(ctx.translate("open its page")).with_target(kind, id));
+        lines.push(plain(ctx.translate("open details page")).with_target(kind, id));
     }
     let declared = table.properties.iter().map(|property| &property.name);
     let order: Vec<&String> = table.fields.iter().chain(declared).collect();

@@ -97,7 +97,7 @@ impl<'de> Decoder<'de> {
         self.depth -= 1;
         match container.remaining {
             0 => Ok(()),
-            remaining => Err(EncodingError::new(format_args!("{remaining} surplus elements"))),
+            remaining => Err(EncodingError::new(format_args!("{remaining} trailing elements"))),
         }
     }
 

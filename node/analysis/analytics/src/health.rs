@@ -50,7 +50,7 @@ impl Health {
         } else if let Some(writer) = &self.other_writer {
             ("standby", Some(format!("{writer} is the writer")))
         } else if *percent < 100 {
-            ("backfilling", pending.first().map(|table| format!("{rows} rows read; now in {table}")))
+            ("backfilling", pending.first().map(|table| format!("{rows} rows read; current table: {table}")))
         } else {
             ("current", None)
         };

@@ -130,7 +130,7 @@ impl CallLog {
         let transfers = transfers.map(|subject| {
             format!(
                 "{subject}; those to a queue arrive there as new calls at the recorded time, \
-                 and the others occupy no further agent or trunk"
+                 and the others use no additional agent or trunk"
             )
         });
         let waits = if self.has_hidden_waits {

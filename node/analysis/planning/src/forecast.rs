@@ -185,14 +185,14 @@ impl Model {
             .history
             .hours_changed()
             .filter(is_recent)
-            .map(|date| format!("following the opening hours since about {date}"));
+            .map(|date| format!("opening hours changed around {date}; using the new hours"));
         let shift = structure.shifts.last().filter(|shift| is_recent(&shift.0)).map(|(date, size)| {
             format!(
                 "the volume shifted by {:+.0} % on {date}; if that is temporary, list those days as holidays",
                 100.0 * size.exp_m1()
             )
         });
-        let season = structure.season.as_ref().map(|_| "found a yearly season".to_owned());
+        let season = structure.season.as_ref().map(|_| "detected yearly seasonality".to_owned());
         [hours, shift, season].into_iter().flatten().collect()
     }
 

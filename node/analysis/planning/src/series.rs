@@ -72,7 +72,7 @@ impl Series {
         for group in samples.chunk_by(|left, right| left.0 == right.0) {
             let (start, line, _) = group[0];
             if start.second() != 0 || minute_of(start.time()) % interval_min != offset_min {
-                let what = format!("{start} does not fit the file's {interval_min}-minute intervals");
+                let what = format!("{start} is not aligned with the file's {interval_min}-minute intervals");
                 return Err(Error::new(what, "use one interval length throughout").at(line));
             }
             if let Some((_, duplicate_line, _)) = group.get(1) {
@@ -85,7 +85,7 @@ impl Series {
                     || !(is_new || since == Some(0))
                 {
                     let what = format!("{start} is already on line {line}");
-                    return Err(Error::new(what, "give one row per interval; add up queues first").at(*duplicate_line));
+                    return Err(Error::new(what, "use one row per interval, summed across queues").at(*duplicate_line));
                 }
                 if is_new {
                     repeated = Some(start);

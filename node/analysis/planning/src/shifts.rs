@@ -233,10 +233,10 @@ fn check_days(parts: &[Shift]) -> Result<(), Error> {
             work.next().map(|other| (other.line, "remove the day off or the shift"))
         } else {
             let night = work.find(|other| other.end > part.start.saturating_add(DAY));
-            night.map(|other| (other.line, "give an activity after midnight the next day's date"))
+            night.map(|other| (other.line, "use the next day's date for an activity after midnight"))
         };
         if let Some((line, next)) = next {
-            return Err(Error::new(format!("this entry does not fit the shift on line {line}"), next).at(part.line));
+            return Err(Error::new(format!("this entry conflicts with the shift on line {line}"), next).at(part.line));
         }
     }
     Ok(())

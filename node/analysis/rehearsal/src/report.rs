@@ -14,11 +14,11 @@ use crate::time::HOUR;
 const PRODUCTION_CODE: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
     transfers, wrap-up, campaign pacing and blending, chat routing, trunk channel limits, call failover and statistics.";
 const MODELLED: [&str; 6] = [
-    "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest path to their \
+    "Callers listen to each IVR prompt in full, take 0.5 s per digit and choose the shortest path to their \
      queue. They are unknown to the CRM, and skip surveys.",
     "A lookup takes 0.2 s and a voice bot 30 s; both lead to the caller's queue. PINs are correct. TTS length is estimated from the \
      text. An announcement takes 3 s; voicemail takes 30 s and stores no message.",
-    "Agents keep to their shifts, use the full wrap-up time, and do not hold. A transfer is blind, halfway through the talk time. Extensions always answer; \
+    "Agents adhere to their shifts, use the full wrap-up time, and do not hold. A transfer is blind, halfway through the talk time. Extensions always answer; \
      external numbers answer after 10 s.",
     "The carrier hunts through all inbound trunks. A site without trunks has unlimited channels.",
     "Failures are detected instantly. A trunk failure drops its calls. Loss of quorum drops and blocks all calls, although \
@@ -168,7 +168,7 @@ impl Report {
                 runs[0]
                     .idle_campaigns
                     .iter()
-                    .map(|(name, reason)| format!("scenario {}: campaign {name} dialled nobody: {reason}", index + 1)),
+                    .map(|(name, reason)| format!("scenario {}: campaign {name} placed no calls: {reason}", index + 1)),
             );
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
                 warnings.push(format!("scenario {} blocks calls, which its service level does not count", index + 1));

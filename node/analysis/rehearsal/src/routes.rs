@@ -108,7 +108,7 @@ impl Resolver<'_> {
         if let Some(queue) = self.queue(&profile.number) {
             return Some(self.route_to_queue(queue));
         }
-        self.note("dialled numbers that the site lacks (assign them with --route NUMBER=QUEUE)", &profile.number);
+        self.note("dialled numbers not defined in the site (assign them with --route NUMBER=QUEUE)", &profile.number);
         match queue {
             Some(queue) => Some(self.route_to_queue(queue)),
             None if profile.number.is_empty() || has_default => None,
@@ -179,7 +179,7 @@ impl Resolver<'_> {
     fn route_to_queue(&mut self, queue: QueueName) -> Route {
         let navigator = self.navigator(Some(queue.clone()));
         let number = navigator.entry(self.site).unwrap_or_else(|| {
-            self.note("queues that no number leads to are entered directly", queue.as_str());
+            self.note("queues without an inbound number are entered directly", queue.as_str());
             let target = Target::Queue(queue);
             let number = target.to_string();
             self.site.numbers.insert(number.clone(), NumberSpec { public: true, ..NumberSpec::new(target) });

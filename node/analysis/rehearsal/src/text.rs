@@ -51,7 +51,7 @@ pub fn input_summary(report: &Report) -> Vec<String> {
     let skipped: Vec<String> =
         input.skipped.iter().map(|(reason, count)| format!(", {count} skipped as {reason}")).collect();
     let mut lines = vec![
-        format!("{}: {} rows, {} calls played{}.", input.file, input.rows, input.calls, skipped.concat()),
+        format!("{}: {} rows, {} calls replayed{}.", input.file, input.rows, input.calls, skipped.concat()),
         format!("Period: {} to {}, {}.", input.from, input.to, input.timezone),
     ];
     if !input.ignored_columns.is_empty() {
@@ -69,7 +69,7 @@ pub fn method_description(report: &Report) -> String {
             format!("Means of {runs} runs with Poisson arrivals, ± the 95 % confidence interval.")
         }
         (false, runs) if report.shrinkage > 0.0 => {
-            format!("Means of {runs} replays with random breaks, ± the 95 % range of a single one.")
+            format!("Means of {runs} replays with random breaks, ± the 95 % range of a single run.")
         }
         (false, runs) => {
             format!("One replay, ± the 95 % confidence interval from {} bootstrap samples of the calls.", runs - 1)

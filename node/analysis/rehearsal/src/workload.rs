@@ -150,7 +150,7 @@ pub fn unmodelled(site: &Site) -> Vec<String> {
     [
         warning("agentless campaigns", names(campaigns, |spec| spec.content.is_agentless())),
         warning(
-            "AMD, preview time and callee time zones of campaigns",
+            "campaign AMD, preview time and callee time zones",
             names(campaigns, |spec| {
                 !spec.content.is_agentless()
                     && (spec.content.amd || spec.dialer.preview_ms.is_some() || spec.dialer.local_hours)
@@ -158,17 +158,17 @@ pub fn unmodelled(site: &Site) -> Vec<String> {
         ),
         warning("e-mail, SMS and messenger accounts", site.accounts.keys().filter(|id| id.medium() != Medium::Chat)),
         warning("fax lines", site.faxes.keys()),
-        warning("post-call surveys of queues", names(&site.queues, |spec| spec.survey.is_some())),
-        warning("last-agent routing of queues", names(&site.queues, |spec| spec.sticky_ms > 0)),
-        warning("external routing of queues", names(&site.queues, |spec| spec.route_wait_ms > 0)),
-        warning("exit keys of queues", names(&site.queues, |spec| spec.treatment.exit.is_some())),
-        warning("priorities of case types", names(&site.records.cases, |spec| spec.priority != 0)),
-        warning("tiers of segments", site.segmentation.segments.iter().filter_map(|spec| spec.tier.as_ref())),
+        warning("queue post-call surveys", names(&site.queues, |spec| spec.survey.is_some())),
+        warning("last-agent routing in queues", names(&site.queues, |spec| spec.sticky_ms > 0)),
+        warning("external routing in queues", names(&site.queues, |spec| spec.route_wait_ms > 0)),
+        warning("queue exit keys", names(&site.queues, |spec| spec.treatment.exit.is_some())),
+        warning("case type priorities", names(&site.records.cases, |spec| spec.priority != 0)),
+        warning("segment tiers", site.segmentation.segments.iter().filter_map(|spec| spec.tier.as_ref())),
         warning("external CRMs", site.crms.keys()),
-        warning("the real responses of lookups", site.lookups.keys()),
-        warning("self-service by voice bots", site.bots.keys()),
-        warning("answer confirmation of ring groups", names(&site.ring_groups, |spec| spec.confirm)),
-        warning("trunk use of agents on outside phones", names(&site.agents, |spec| spec.external.number.is_some())),
+        warning("real lookup responses", site.lookups.keys()),
+        warning("voice bot self-service", site.bots.keys()),
+        warning("ring group answer confirmation", names(&site.ring_groups, |spec| spec.confirm)),
+        warning("trunk usage by agents on external phones", names(&site.agents, |spec| spec.external.number.is_some())),
     ]
     .into_iter()
     .flatten()

@@ -78,7 +78,7 @@ impl Queue for ActionQueue {
         let (spec, action) = site
             .case_kind(&case.content.kind)
             .and_then(|spec| Some((spec, spec.action_of(&self.id, job)?)))
-            .ok_or_else(|| Failure::permanent("the action was removed, or has another target now"))?;
+            .ok_or_else(|| Failure::permanent("the action was removed, or its target has changed"))?;
         let response = match &action.effect {
             _ if site.is_foreign_action(action, &case) => None,
             CaseEffect::Lookup(name) => Some(self.lookup((&site, &case), action, name.as_str()).await?),

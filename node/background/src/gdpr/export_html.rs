@@ -56,7 +56,7 @@ impl<'a, W: Write> Page<'a, W> {
         let mut page = Self { out, zone };
         page.out.write_all(b"<p>As of ")?;
         page.write_text(created_at)?;
-        page.out.write_all(b". The same is in the file data.json.</p>")?;
+        page.out.write_all(b". data.json contains the same data.</p>")?;
         Ok(page)
     }
 

@@ -39,12 +39,12 @@ pub fn manual_actions(subject: &Subject, rows: Option<&dyn RowsRead>) -> Vec<(Ma
     }
     for address in in_other_clients(subject, rows) {
         let verb = if rows.is_some() { "have" } else { "may have" };
-        let what = format!("other clients {verb} data of {address}: their {ROWS} remain; {}", remedy(&address));
+        let what = format!("other clients {verb} data for {address}: their {ROWS} remain; {}", remedy(&address));
         actions.push((ManualAction::OtherClients, what));
     }
     for address in scope.third_parties {
         let what =
-            format!("{address} counts as a third party's address: if it is this person's, erase it with --email");
+            format!("{address} is treated as a third-party address: if it belongs to this person, erase it with --email");
         actions.push((ManualAction::ThirdParty, what));
     }
     for name in site.syncs.keys() {

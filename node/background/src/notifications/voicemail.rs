@@ -44,7 +44,7 @@ struct Notification {
 
 impl Queue for VoicemailQueue {
     fn spec(&self) -> Spec {
-        let remedy = "check [mail] in the node file; the messages remain in their boxes";
+        let remedy = "check [mail] in the node file; the messages remain in their mailboxes";
         Spec {
             timeout: limits::EMAIL_JOB_TIMEOUT,
             ..Spec::new(JobKind::Voicemail, MAIL_TARGET, "cannot e-mail voicemail", remedy)

@@ -31,7 +31,7 @@ use crate::outbound::{limits, sites};
 const ALARMS: [(&str, &str, &str); 3] = [
     (
         "customers",
-        "impossible phone numbers of customers",
+        "impossible customer phone numbers",
         "correct them with `strowger customer set`, or import the customers again",
     ),
     (
@@ -41,7 +41,7 @@ const ALARMS: [(&str, &str, &str); 3] = [
     ),
     (
         "dnc",
-        "impossible DNC numbers that block nobody",
+        "impossible DNC numbers that block no calls",
         "add the real numbers with `strowger dnc add`, then remove the impossible entries",
     ),
 ];

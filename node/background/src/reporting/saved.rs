@@ -56,7 +56,7 @@ pub async fn sections(
         let result = if let Some(reason) = &outage {
             Err(reason.clone())
         } else if started.elapsed() > limits::SAVED_REPORTS_BUDGET {
-            Err(t("the reports above used up the page's time limit", "前面的报表已用完本页的时限").to_owned())
+            Err(t("the reports above exhausted the page's time limit", "前面的报表已用完本页的时限").to_owned())
         } else {
             let job = report.job(context, viewer.clone(), period);
             context.run_sql(job, QueryKind::Saved, false).await.map_err(|ApiError(error)| {

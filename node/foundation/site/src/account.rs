@@ -18,7 +18,7 @@ const YEAR_S: u64 = 31_536_000;
 
 pub(super) const ACCOUNT: &[AccountKey] = &[
     AccountKey::manual("name", "\"support\"", "account name").since(2).required(),
-    AccountKey::bound("queue", "\"main\"", "queue that its conversations enter", |account| {
+    AccountKey::bound("queue", "\"main\"", "queue for this account's conversations", |account| {
         bind::queue(&mut account.queue)
     })
     .since(2)
@@ -33,7 +33,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
     AccountKey::flag(
         "interruptible",
         "true",
-        "whether an agent with such a conversation is still offered calls",
+        "whether agents are still offered calls while handling a conversation",
         |account| &mut account.interruptible,
     )
     .since(2),
@@ -50,7 +50,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         "reply_s",
         "600",
         0..=YEAR_S,
-        "time without the agent's reply before the conversation is requeued; 0 = never",
+        "agent reply timeout, after which the conversation is requeued; 0 = never",
         |account| &mut account.reply_ms,
     )
     .since(2),
@@ -74,7 +74,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         "assign_s",
         "86400",
         1..=YEAR_S,
-        "time that an assigned conversation waits for its owner; 3 days by default",
+        "how long an assigned conversation waits for its owner; 3 days by default",
         |account| &mut account.assign_ms,
     )
     .since(3),
@@ -82,7 +82,7 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         "reopen_s",
         "86400",
         0..=YEAR_S,
-        "time in which a reply reopens a closed conversation",
+        "window in which a reply reopens a closed conversation",
         |account| &mut account.reopen_ms,
     )
     .since(2),

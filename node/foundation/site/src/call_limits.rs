@@ -120,7 +120,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = limit_keys!(ExtensionSpec:
     ExtensionKey::bound(
         "client",
         "\"acme\"",
-        "client that its outbound calls are made for; the client's limits also apply",
+        "client that outbound calls are attributed to; the client's limits also apply",
         |extension| bind::client(&mut extension.client),
     ).since(1)
 );
@@ -209,7 +209,7 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
     SiteKey::<RateSpec>::bound(
         "per_minute",
         "\"0.10\"",
-        "price per minute or part minute, in the tenant's `currency`",
+        "price per minute (rounded up), in the tenant's `currency`",
         |rate| bind::parsed(&mut rate.per_minute, |text| parse_money(&text)),
     )
     .since(1)

@@ -36,7 +36,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::bound(
         "client",
         "\"acme\"",
-        "client that the calls are made for; defaults to the queue's client",
+        "client that the calls are attributed to; defaults to the queue's client",
         |campaign| bind::client(&mut campaign.client),
     ).since(1),
     CampaignKey::bound(
@@ -171,7 +171,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "weight",
         "2",
         1..=100,
-        "share of the calls of agents who also work for other campaigns; 1 by default",
+        "relative share of calls when agents are shared with other campaigns; 1 by default",
         |campaign| &mut campaign.weight,
     ).since(3),
     CampaignKey::number(
@@ -191,7 +191,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::manual(
         "supervisor_limits",
         "{calls_per_day = 150}",
-        "[limits that a supervisor has lowered](../supervisors/campaign-permissions.md#limits); the lower of an entry and its key applies",
+        "[supervisor-set limits](../supervisors/campaign-permissions.md#limits); each entry can only lower the campaign setting of the same name",
     ).since(3),
     CampaignKey::number(
         "open_max",

@@ -111,7 +111,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     .since(2)
     .requires("flow")
     .display_with(|spec| display::list(&spec.content.questions)),
-    CampaignKey::number("quota", "400", 1..=1_000_000, "complete responses after which dialling stops", |spec| {
+    CampaignKey::number("quota", "400", 1..=1_000_000, "response quota; dialling stops after this many complete responses", |spec| {
         &mut spec.content.quota
     })
     .since(2)
@@ -184,7 +184,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
 ];
 
 pub(super) const VARIANT: &[VariantKey] = &[
-    VariantKey::manual("name", "\"b\"", "name under which its results are counted").since(2).required(),
+    VariantKey::manual("name", "\"b\"", "variant name, used in statistics").since(2).required(),
     VariantKey::number("weight", "1", 1..=100, "relative share of the call list", |spec| &mut spec.weight).since(2),
     VariantKey::bound("script", "\"order\"", "agent script", |spec| bind::agent_script(&mut spec.script)).since(2),
     VariantKey::bound("offer", "\"10% off\"", "offer shown to the agent, or `{offer}` in a flow or message", |spec| {

@@ -16,7 +16,7 @@ const CENT: u64 = 10_000;
 pub(super) const NUMBER: NumberKey = NumberKey::manual(
     "cost_per_minute",
     "\"0.04\"",
-    "the carrier's price per started inbound minute of a toll-free number, in the tenant's `currency`",
+    "carrier rate per inbound minute (rounded up) for a toll-free number, in the tenant's `currency`",
 )
 .since(2);
 

@@ -45,7 +45,7 @@ pub(super) const ACTION: &[ActionKey] = &[
     ActionKey::bound(
         "after",
         "\"check-stock\"",
-        "instead of `on`: the action whose success starts this one",
+        "instead of `on`: runs after the named action succeeds",
         |action| bind::verbatim(&mut action.after),
     )
     .since(3),
@@ -74,7 +74,7 @@ pub(super) const ACTION: &[ActionKey] = &[
         "\"queue:main\"",
         "reassigns the case to `agent:ID`, `team:NAME` or `queue:NAME`",
         |reader, action, text| {
-            let error = invalid_value(&text, "allowed here", "name an agent, team or queue");
+            let error = invalid_value(&text, "allowed here", "specify an agent, team or queue");
             action.effect = CaseEffect::Assign(reader.parse_case_owner(text)?.ok_or(error)?);
             Ok(())
         },
@@ -175,7 +175,7 @@ pub(super) const ACTION: &[ActionKey] = &[
     ActionKey::custom(
         "store",
         "{order = \"order.id\"}",
-        "case fields, each with the response field that fills it",
+        "maps case fields to the response fields that populate them",
         |_, action, part| {
             action.store = read_pairs(part, "store")?;
             Ok(())

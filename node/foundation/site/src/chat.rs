@@ -38,7 +38,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::parse_network(&text)),
     )
     .since(2),
-    AccountKey::number("connections_per_address", "50", 1..=10_000, "open widgets per IP address and node", |spec| {
+    AccountKey::number("connections_per_address", "50", 1..=10_000, "concurrent widget connections per IP address and node", |spec| {
         &mut spec.chat.connections_per_address
     })
     .since(2),
@@ -58,7 +58,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "pictures_per_chat",
         "10",
         0..=20,
-        "pictures that a visitor may send in one chat; 0 disables uploads",
+        "maximum image uploads by the visitor per chat; 0 disables uploads",
         |spec| &mut spec.chat.pictures_per_chat,
     )
     .since(3),
@@ -86,7 +86,7 @@ pub(super) const CHAT: &[AccountKey] = &[
         "callbacks_per_day",
         "50",
         1..=2_000,
-        "callbacks in any 24 hours, for all visitors together",
+        "maximum callbacks in any 24 hours, across all visitors",
         |spec| &mut spec.chat.callbacks_per_day,
     )
     .since(2)

@@ -89,7 +89,7 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "storage_mb",
         "50000",
         1..=1_000_000_000,
-        "storage quota in MB; when it is used up, new calls are not recorded",
+        "storage quota in MB; once it is reached, new calls are not recorded",
         |client| &mut client.quotas.storage_mb,
     )
     .since(2),

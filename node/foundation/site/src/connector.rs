@@ -21,7 +21,7 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
     AccountKey::manual(
         "secret_file",
         "\"bridge.secret\"",
-        "file containing only the secret for both directions, of at least 16 characters; stored encrypted",
+        "file containing only the shared secret for inbound and outbound requests, at least 16 characters; stored encrypted",
     )
     .since(2)
     .required(),

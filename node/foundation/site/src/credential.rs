@@ -46,7 +46,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
     CredentialKey::bound(
         "header",
         "\"X-API-Key\"",
-        "header that carries the secret as its whole value",
+        "HTTP header in which the secret is sent verbatim",
         |spec| bind::parsed(&mut spec.header, parse_header_name),
     ).since(2)
     .alternative_to("token_url"),

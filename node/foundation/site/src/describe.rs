@@ -163,7 +163,7 @@ fn describe_mailboxes(site: &Site) -> Vec<String> {
     }
     for (operator, boxes) in by_operator {
         let boxes = range::collapse(boxes.iter().copied()).join(", ");
-        lines.push(format!("boxes {boxes}: 0 leads to {operator}"));
+        lines.push(format!("boxes {boxes}: 0 routes to {operator}"));
     }
     lines
 }

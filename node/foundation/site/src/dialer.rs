@@ -31,14 +31,14 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "ring_s",
         "25",
         15..=60,
-        "how long the callee's phone rings",
+        "ring timeout for outbound calls",
         |campaign| &mut campaign.dialer.ring_ms,
     ).since(2),
     CampaignKey::seconds(
         "preview_s",
         "120",
         5..=3_600,
-        "makes every call that an agent requests a preview, which is skipped after this time",
+        "preview timeout: each call that an agent requests is previewed first, and skipped after this time",
         |campaign| &mut campaign.dialer.preview_ms,
     ).since(2),
     CampaignKey::flag(
@@ -115,7 +115,7 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     for (name, spec) in &site.records.campaigns {
         let (dialer, is_predictive) = (&spec.dialer, spec.dialling_mode == DiallingMode::Predictive);
         if is_predictive && dialer.abandon_message.is_none() {
-            lines.push(format!("campaign {name} has no `abandon_message`: abandoned calls do not say who called"));
+            lines.push(format!("campaign {name} has no `abandon_message`: abandoned calls do not identify the caller"));
         }
         // An e-mail address has no time zone.
         if !dialer.local_hours && spec.content.medium() != Some(Medium::Email) {

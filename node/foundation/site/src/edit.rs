@@ -262,7 +262,7 @@ fn merge(
 ) -> Result<Value, OperatorError> {
     if matches!(edit.op, EditOp::AddItems | EditOp::RemoveItems) {
         let Value::Array(items) = value else {
-            return Err(invalid(format!("`{}` was not given a list", key.name), "use the `update` operation"));
+            return Err(invalid(format!("the value for `{}` is not a list", key.name), "use the `update` operation"));
         };
         let mut list = current.as_array().cloned().unwrap_or_default();
         for item in items {
@@ -271,7 +271,7 @@ fn merge(
                 (true, false) => list.push(item),
                 (false, true) => list.retain(|value| *value != item),
                 (false, false) => {
-                    let what = format!("{item} is not among the {} of {} {}", key.name, edit.section, edit.name);
+                    let what = format!("{item} not found in the {} of {} {}", key.name, edit.section, edit.name);
                     return Err(OperatorError::new(code::NOT_FOUND, what, "check the name"));
                 }
             }

@@ -104,7 +104,7 @@ pub(super) const RULE: &[RuleKey] = &[
         |rule| &mut rule.priority,
     )
     .since(3),
-    RuleKey::custom("spam", "true", "whether the mail is spam, whatever its `X-Spam-Flag`", |_, rule, part| {
+    RuleKey::custom("spam", "true", "spam verdict; overrides `X-Spam-Flag`", |_, rule, part| {
         rule.spam = part.flag("spam")?;
         Ok(())
     })
@@ -189,7 +189,7 @@ impl SiteReader<'_> {
             let mut queues = spec.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
             if let Some(queue) = queues.find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue)) {
                 let what =
-                    format!("a rule of {id} routes to queue {queue}, whose client is not that of queue {}", spec.queue);
+                    format!("a rule of {id} routes to queue {queue}, which belongs to a different client than queue {}", spec.queue);
                 return Err(OperatorError::new(
                     code::SITE_VALUE,
                     what,

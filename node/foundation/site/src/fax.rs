@@ -32,7 +32,7 @@ pub(super) const FAX: &[FaxKey] = &[
     FaxKey::text(
         "header",
         "\"Example Ltd\"",
-        "adds a line above each sent page, with this text, the time, station ID and page number",
+        "header text for outbound pages, printed with the time, station ID and page number",
         |_, fax, text| {
             if text.value.len() > HEADER_MAX || !text.value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
                 return Err(invalid_value(&text, "a valid fax header", "use at most 50 ASCII characters"));

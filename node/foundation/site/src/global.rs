@@ -45,7 +45,7 @@ impl EnumField for Site {
 pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
     "routed_networks",
     "[\"198.51.100.0/24\"]",
-    "only the service addresses in these networks are routed; the others move within their subnet",
+    "only the service addresses in these networks are routed; the others fail over within their subnet",
     |_, site, texts| {
         if !texts.is_empty() {
             let networks = texts.iter().map(|text| parse_routed_network(text, site.failover));
@@ -64,7 +64,7 @@ fn parse_routed_network(text: &Located<String>, failover: FailoverMode) -> Resul
     }
     if network.addr().is_loopback() || network.network().is_unspecified() {
         let what = format!("{network} cannot be routed to a node");
-        return Err(value_error(what, "name the network of the service addresses", &text.location));
+        return Err(value_error(what, "specify the network that contains the service addresses", &text.location));
     }
     Ok(network.trunc())
 }

@@ -108,7 +108,7 @@ pub(super) const CANARY: &[CanaryKey] = &[
     CanaryKey::texts(
         "targets",
         "[\"abandons\"]",
-        "targets whose breach by the candidate's calls rolls it back",
+        "guardrail targets; the candidate is rolled back if its calls breach one",
         |reader, spec, texts| {
             for text in texts {
                 reader.check_guardrail_target(spec, &text)?;

@@ -33,13 +33,13 @@ pub(super) const LANGUAGE: &[NameKey] = &[
     NameKey::manual(
         "words",
         "\"french\"",
-        "directory with the language's words and rules, relative to the site file",
+        "prompt pack directory, relative to the site file",
     ).since(1)
     .required(),
     NameKey::manual(
         "voice",
         "\"fr\"",
-        "TTS voice for system prompts without a recording; defaults to the tenant's if it speaks this language, else to `name`",
+        "TTS voice for system prompts without a recording; defaults to the tenant's if it matches this language, otherwise to `name`",
     ).since(2),
 ];
 

@@ -88,7 +88,7 @@ impl LeadZones {
             };
             if zones.is_empty() && !cell::is_placeholder(text) {
                 warnings.push(format!(
-                    "\"{text:.40}\" in column \"{heading:.40}\" gives no time zone, so calling hours ignore it"
+                    "\"{text:.40}\" in column \"{heading:.40}\" does not map to a time zone and is ignored for calling hours"
                 ));
             }
             // If two columns have zones in common, as `TX` and `CST` do, keep only those. If they conflict, the zones

@@ -73,7 +73,7 @@ impl SiteReader<'_> {
         let extensions = paging::resolve_extensions(self, &keys.extensions)?;
         if extensions.is_empty() {
             return Err(value_error(
-                "nobody may dial `night_code`",
+                "no extension is permitted to dial `night_code`",
                 "list an extension in `night_extensions`",
                 &keys.code.location,
             ));
@@ -107,7 +107,7 @@ mod tests {
             ("*115", "'1001'", "conflicts"),
             ("*781001", "'1001'", "conflicts"),
             ("*280", "'1004'", "unknown extension"),
-            ("*280", "", "nobody may"),
+            ("*280", "", "no extension is permitted"),
         ] {
             let error = read(code, extensions).map(drop).expect_err(code).to_string();
             assert!(error.contains(expected), "{error}");

@@ -27,11 +27,11 @@ const SECTIONS: &[(&str, &[Row])] = &[
 
 const TOP_LEVEL: &[Row] = &[
     ("exten endpoint endpoints user users sip pjsip device devices peers", "use [[extension]], with `range` or `file`"),
-    ("gateway gateways provider providers carrier carriers peer registration", "write [[trunk]]"),
+    ("gateway gateways provider providers carrier carriers peer registration", "use [[trunk]]"),
     ("did dids inbound inbound_route inbound_routes incoming", "use [[number]], with `target`"),
     ("outbound outbound_route outbound_routes outgoing dialplan context", "use [[route]], with `prefix` and `trunk`"),
     ("ivr ivrs auto_attendant autoattendant digital_receptionist", "use [[menu]], with `keys`"),
-    ("voicemail voicemails voice_mail voicebox", "write [[mailbox]]"),
+    ("voicemail voicemails voice_mail voicebox", "use [[mailbox]]"),
     ("conference conferences confbridge meetme", "use [[room]], with `number`"),
     ("parking parkinglot parking_lot parkedcalls valet", "use [[park]], with `range`"),
     ("ringgroup ringgroups hunt_group huntgroup group groups", "use [[ring_group]], with `members`"),
@@ -39,7 +39,7 @@ const TOP_LEVEL: &[Row] = &[
         "time_condition timecondition time_conditions time_group schedule opening_hours",
         "use [[hours]], with `mon` to `sun`",
     ),
-    ("general globals global settings", "write [tenant] or [cluster]"),
+    ("general globals global settings", "use [tenant] or [cluster]"),
 ];
 
 const CLUSTER: &[Row] = &[(

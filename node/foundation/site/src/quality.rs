@@ -78,7 +78,7 @@ pub(super) const CRITERION: &[CriterionKey] = &[
         "scale",
         "5",
         1..=SCORECARD_SCALE as u64,
-        "highest rating, from 0; 1 = yes or no",
+        "maximum rating on a scale from 0; 1 = yes/no",
         |criterion| &mut criterion.scale,
     )
     .since(2),

@@ -111,7 +111,7 @@ fn build() -> Reference {
     );
     doc.section(
         "[web]",
-        "One DNS name for pages, REST API and softphone. See [remote agents](../operators/remote-agents.md).",
+        "A single DNS name for the web UI, REST API and softphone. See [remote agents](../operators/remote-agents.md).",
         &[super::web::WEB],
     );
     doc.section(
@@ -508,7 +508,7 @@ pub(super) mod tests {
         if std::env::var_os("STROWGER_RECORD").is_some() {
             std::fs::write(path, reference()).expect("the repository is writable");
         }
-        let page = std::fs::read_to_string(path).expect("the page");
+        let page = std::fs::read_to_string(path).expect("readable reference page");
         assert!(
             page == reference(),
             "the page is stale: STROWGER_RECORD=1 cargo test -p strowger-site reference_page_is_up_to_date"
@@ -556,7 +556,7 @@ pub(super) mod tests {
     #[test]
     fn newest_key_is_reported_with_its_location() {
         let site = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"a\"\ndomain = \"a.invalid\"\n";
-        let newest = |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("it has keys");
+        let newest = |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("at least one key");
         assert_eq!(newest(site).level, 1);
         let key = newest(&format!("{site}max_call_s = 600\n"));
         assert_eq!((key.name, key.level), ("max_call_s", 2));

@@ -180,7 +180,7 @@ impl SiteReader<'_> {
 fn complete_html_report(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
     let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
     if ["of", "shows"].iter().any(|key| part.key_location(key).is_some()) {
-        return fail("an HTML report covers all subjects and lists no callers", "remove `of` and `shows`");
+        return fail("an HTML report has no report type or number masking option", "remove `of` and `shows`");
     }
     if spec.interval == ReportInterval::Whole {
         return fail("the charts of an HTML report need intervals", "remove `by`, or use quarter, hour or day");

@@ -41,8 +41,8 @@ pub(super) const ROOM: &[RoomKey] = &[
             let pin = parse_pin(text)?;
             if room.pin.as_ref().is_some_and(|other| pin.starts_with(other) || other.starts_with(&pin)) {
                 return Err(value_error(
-                    "`moderator_pin` and `pin` cannot be told apart",
-                    "change one so that neither begins with the other",
+                    "`moderator_pin` and `pin` are ambiguous",
+                    "change one so that neither is a prefix of the other",
                     location,
                 ));
             }
@@ -109,7 +109,7 @@ impl SiteReader<'_> {
         if let Some(location) = pin.filter(|_| spec.personal) {
             // A party added with the phone's conference key would not know the PIN.
             let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
-            let next = "remove one of the two; only the room's owner can add participants";
+            let next = "remove the PIN or `personal`; only the room's owner can add participants";
             return Err(value_error(what, next, location));
         }
         let number = normalize_number(part.required("number")?)?;
@@ -177,7 +177,7 @@ mod tests {
     fn room_errors_report_their_line() {
         for (rest, line, expected) in [
             ("pin = \"12a4\"", 11, "is not a valid PIN"),
-            ("pin = \"12\"\nmoderator_pin = \"123\"", 12, "told apart"),
+            ("pin = \"12\"\nmoderator_pin = \"123\"", 12, "ambiguous"),
             ("wait_for_moderator = true", 11, "requires `moderator_pin`"),
             ("people = 21", 11, "20"),
             ("language = \"fr\"", 11, "not a supported language"),

@@ -19,7 +19,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
     RouteKey::text(
         "name",
         "\"local\"",
-        "route name; needed for typed edits of a route without a prefix of its own",
+        "route name; required to edit a route without a unique prefix through the API",
         |_, route, text| {
             validate_name(&text)?;
             route.name = Some(text.value);

@@ -762,7 +762,7 @@ impl SiteReader<'_> {
             return Ok(());
         }
         if let Some((script, name)) = record::find_spoken_recording_id(site) {
-            let what = format!("{script} cannot speak `{name}`, which is a recording");
+            let what = format!("{script} cannot use `{name}` in TTS, because it is a recording");
             let next = "use `again` to offer playback";
             return Err(value_error(what, next, location_of(&script)));
         }

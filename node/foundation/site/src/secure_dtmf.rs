@@ -42,7 +42,7 @@ pub(super) const SECURE_DTMF: &[SecureDtmfKey] = &[
     .display_with(|spec| display::audio_hash(Some(&spec.prompt).filter(|id| id.0 != [0; 32]))),
     SecureDtmfKey::text(
         "ask",
-        "\"Please type the number of your card, and press the hash key.\"",
+        "\"Please enter your card number, followed by the hash key.\"",
         "TTS prompt, instead of an audio file",
         |reader, spec, text| {
             spec.prompt = reader.synthesize_static(&text.value, &text.location)?.0;

@@ -75,7 +75,7 @@ pub(super) const VALUE: &[ValueKey] = &[
     )
     .since(1)
     .required(),
-    ValueKey::bound("title", "\"Spent in three years\"", "display title; defaults to the name", |value| {
+    ValueKey::bound("title", "\"Three-year spend\"", "display title; defaults to the name", |value| {
         bind::parsed(&mut value.title, parse_title)
     })
     .since(1),
@@ -94,7 +94,7 @@ pub(super) const VALUE: &[ValueKey] = &[
     .display_with(|value| value.formula.text().to_owned()),
     ValueKey::bound(
         "example",
-        "\"898 after purchases for 499 and for 399\"",
+        "\"Purchases of 499 and 399 total 898\"",
         "worked example that explains the value to users",
         |value| {
             bind::parsed(&mut value.example, |text| parse_display_text(text, "an example", limits::OFFER_CHARS_MAX))
@@ -164,7 +164,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     .display_with(|segment| display::optional(segment.tier.as_ref())),
     SegmentKey::bound(
         "offer",
-        "\"Offer the warranty for five years\"",
+        "\"Offer the five-year warranty\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
         |segment| {
             bind::parsed(&mut segment.offer, |text| parse_display_text(text, "an offer", limits::OFFER_CHARS_MAX))

@@ -86,7 +86,7 @@ pub(super) const SMS: &[AccountKey] = &[
     AccountKey::text(
         "callback_url",
         "\"https://pbx.example\"",
-        "gateways: base URL at which they reach the cluster; defaults to the `[web]` name",
+        "gateways: base URL for callbacks to the cluster; defaults to the `[web]` name",
         |_, spec, text| {
             check_url(&text)?;
             spec.sms.callback_url = Some(text.value.trim_end_matches('/').to_owned());

@@ -106,12 +106,12 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     for (name, spec) in &site.streams {
         let mut queues = site.queues.iter().filter(|(queue, _)| spec.queues.is_empty() || spec.queues.contains(*queue));
         if queues.all(|(_, queue)| matches!(queue.record, None | Some(RecordRule::Never))) {
-            lines.push(format!("stream {name} gets only recorded calls, and none of its queues enables `record`"));
+            lines.push(format!("stream {name} receives only recorded calls, but none of its queues enables `record`"));
         }
     }
     for (kind, specs) in [("bot", &site.bots), ("stream", &site.streams)] {
         let cleartext = specs.iter().filter(|(_, spec)| is_cleartext(&spec.url));
-        lines.extend(cleartext.map(|(name, _)| format!("{kind} {name} gets call audio unencrypted: use a wss URL")));
+        lines.extend(cleartext.map(|(name, _)| format!("{kind} {name} receives call audio unencrypted: use a wss URL")));
     }
     lines
 }

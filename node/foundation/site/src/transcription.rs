@@ -24,7 +24,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     EndpointKey::text(
         "url",
         "\"https://stt.example/v1/audio/transcriptions\"",
-        "request URL; a base URL that ends in `/v1` is completed",
+        "request URL; `/audio/transcriptions` is appended to a base URL that ends in `/v1`",
         |_, spec, text| {
             check_url(&text)?;
             let base = text.value.trim_end_matches('/');
@@ -45,7 +45,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     EndpointKey::text(
         "language",
         "\"en\"",
-        "ISO 639-1 code; by default, the engine decides for each utterance",
+        "ISO 639-1 code; by default, auto-detected per utterance",
         |_, spec, text| {
             if !(2..=8).contains(&text.value.len()) || !text.value.bytes().all(|byte| byte.is_ascii_lowercase()) {
                 return Err(invalid_value(&text, "a language code", "use a code such as en or zh"));
@@ -169,7 +169,7 @@ impl SiteReader<'_> {
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
             (format!("has {} phrases", spec.phrases.len()), format!("list 1 to {PHRASES_MAX}"))
         } else if site.transcription.is_empty() {
-            ("needs transcripts".to_owned(), "add a valid [[transcription]] section".to_owned())
+            ("requires transcription".to_owned(), "add a valid [[transcription]] section".to_owned())
         } else {
             return insert_unique(&mut site.keywords, "keyword rule", &name, spec);
         };

@@ -18,7 +18,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let unanswered = site.local_emergency.iter();
     let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
     lines.extend(unanswered.map(|number| {
-        format!("emergency_here lists {number}, but no internal number answers it: calls go to emergency services")
+        format!("emergency_here lists {number}, but no internal number matches it: calls go to emergency services")
     }));
     lines.extend(unreachable_ring_groups(site));
     lines.extend(super::script::attendant::directory_warning(site));

@@ -42,7 +42,7 @@ pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
         } else if !serving.contains(name.as_str()) {
             format!("the call-carrying nodes are in {}", display::list(serving.iter()))
         } else if effective != name {
-            format!("it moves with {anchor}, which prefers \"{effective}\"")
+            format!("it fails over together with {anchor}, which prefers \"{effective}\"")
         } else {
             return None;
         };

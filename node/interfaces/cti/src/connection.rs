@@ -73,7 +73,7 @@ impl Connection {
             self.stream.write_all(bytes).await?;
             self.stream.flush().await
         };
-        timeout(limits::WRITE_TIMEOUT, write).await.map_err(|_| io::Error::other("the client reads too slowly"))?
+        timeout(limits::WRITE_TIMEOUT, write).await.map_err(|_| io::Error::other("write timed out: slow consumer"))?
     }
 }
 

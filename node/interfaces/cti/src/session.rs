@@ -69,7 +69,7 @@ impl Session {
             let validity = self.validity()?;
             if let Ok(batch) = timeout(validity, self.batches.recv()).await {
                 self.validity()?;
-                return batch.map_err(|_| io::Error::other("the client reads too slowly"));
+                return batch.map_err(|_| io::Error::other("slow consumer"));
             }
         }
     }

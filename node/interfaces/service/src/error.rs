@@ -92,7 +92,7 @@ impl ApiError {
             Rejection::List(error) => {
                 let next = match error {
                     ListError::Expired(_) => "extend it with `strowger list set --expires`, or use another list",
-                    ListError::Busy(_) => "wait until `strowger list show` has no operation",
+                    ListError::Busy(_) => "wait until `strowger list show` reports no operation in progress",
                     ListError::TooManyLists => "delete a list, or import into an existing one",
                     ListError::TooManyColumns => "ignore columns with --map COLUMN=-, or use another list",
                 };

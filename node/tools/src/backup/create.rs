@@ -211,7 +211,7 @@ impl OmittedFiles {
             "the backup is incomplete: {} attachments are not included, because no intact copy is reachable",
             self.attachments
         );
-        let next = "the rest is kept, and restorable with --allow-missing; start all nodes and retry, or see `strowger explain SW1177`";
+        let next = "the partial backup is kept, and can be restored with --allow-missing; start all nodes and retry, or see `strowger explain SW1177`";
         Err(OperatorError::new(code::BACKUP_FAILED, what, next).at(directory.display().to_string()))
     }
 

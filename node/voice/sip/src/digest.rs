@@ -80,7 +80,7 @@ struct Hex {
 impl Hex {
     fn encode(hash: &[u8]) -> Self {
         let (mut digits, length) = ([0; 64], 2 * hash.len());
-        hex::encode_to_slice(hash, &mut digits[..length]).expect("two digits for each byte");
+        hex::encode_to_slice(hash, &mut digits[..length]).expect("buffer holds two hex digits per byte");
         Self { digits, length }
     }
 

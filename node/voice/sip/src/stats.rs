@@ -36,12 +36,12 @@ causes! {
     LeaseLost "quiet" "Suppressed because this node lost its lease.",
     SendFailed "send_failed" "The socket send failed.",
     NotBound "not_bound" "The local address is not bound on this node and the message was not forwarded.",
-    WriteQueueFull "write_queue_full" "The peer reads its connection too slowly.",
+    WriteQueueFull "write_queue_full" "The write queue is full because the peer reads too slowly.",
     ConnectionLimit "connection_limit" "Too many connections.",
     ConnectionFailed "connection_failed" "An outbound connection failed.",
     HandshakeFailed "handshake_failed" "The TLS or WebSocket handshake failed or timed out.",
     LegFlooded "leg_flooded" "The in-dialog message limit was exceeded; requests were rejected with 503.",
-    Hep "hep" "The copy of a message for the HEP collector could not be sent.",
+    Hep "hep" "A message could not be mirrored to the HEP collector.",
     BadFrame "bad_frame" "Framing error; the connection was closed.",
 }
 

@@ -79,7 +79,7 @@ fn retire(cluster: &Cluster) {
     let before = term(cluster);
     cli(cluster, "ca retire");
     for node in 1..=3 {
-        await_success(cluster, &format!("grep -q 'of a retired CA' n{node}/log/strowgerd.log"));
+        await_success(cluster, &format!("grep -q 'by a retired CA' n{node}/log/strowgerd.log"));
         let file = cluster.dir().join(format!("n{node}/data/ca.pem"));
         assert_eq!(fs::read_to_string(file).expect("readable"), cli(cluster, "ca export"));
     }

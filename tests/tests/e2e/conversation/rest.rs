@@ -59,7 +59,7 @@ fn conversation_survives_failover_and_stays_erased_after_restore() {
     let id = receive(&cluster.api(3), ANNA);
     let path = |rest: &str| format!("/v1/interactions/{id}{rest}");
     get(&cluster.api(1), &path(""));
-    assert!(cli(&cluster, &format!("why {id}")).contains("no agent is at work"));
+    assert!(cli(&cluster, &format!("why {id}")).contains("no agent is on duty"));
 
     let agent = cluster.api(3).with_token(&a1);
     let poll = format!("/v1/agents/a1/inbox?after={}", text(&get(&agent, "/v1/agents/a1/inbox")["version"]));

@@ -42,7 +42,7 @@ fn import_is_undone_by_the_command_it_prints() {
 
     for _ in 0..2 {
         let output = run(&cluster, undo);
-        for expected in ["598 rows removed, 1 restored, 598 DNC entries removed, 2 spared", "C1", "+49405550599"] {
+        for expected in ["598 rows removed, 1 restored, 598 DNC entries removed, 2 skipped", "C1", "+49405550599"] {
             assert!(output.contains(expected), "{output}");
         }
     }

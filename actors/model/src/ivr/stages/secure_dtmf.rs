@@ -34,7 +34,7 @@ impl StageView for SecureDtmf {
 
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
         let live = call.secure_dtmf_legs().filter(|leg| leg.is_live()).count();
-        (live < 2).then_some("party of the talk")
+        (live < 2).then_some("connected party")
     }
 }
 

@@ -36,7 +36,7 @@ impl StageView for Consulting {
         }
         let mut others = [Some(self.initiator), self.consulted].into_iter().flatten();
         let all_live = others.all(|leg| call.leg(leg).is_some_and(LegRow::is_live));
-        (!all_live).then_some("party that asks or is asked")
+        (!all_live).then_some("consulting or consulted party")
     }
 }
 

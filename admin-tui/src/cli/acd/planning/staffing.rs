@@ -92,7 +92,7 @@ pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
 
 impl StaffingArgs {
     fn handling_s(&self) -> Result<f64, Failure> {
-        self.aht.ok_or_else(|| Failure::usage("the average handling time is missing", "give it like --aht 180s"))
+        self.aht.ok_or_else(|| Failure::usage("the average handling time is missing", "specify it, such as --aht 180s"))
     }
 
     fn solve_queue(&self, erlangs: f64) -> Result<Value, Failure> {
@@ -100,7 +100,7 @@ impl StaffingArgs {
         let load = Load { calls_per_s: erlangs / handling_s, handling_s, target_s, patience_s: self.patience };
         if load.calls_per_s * self.patience.unwrap_or(0.0) > f64::from(BACKLOG_MAX) {
             return Err(Failure::usage(
-                format!("more than {BACKLOG_MAX} calls arrive within the patience"),
+                format!("more than {BACKLOG_MAX} calls arrive within the mean patience time"),
                 "check the units, or omit --patience",
             ));
         }
@@ -174,7 +174,7 @@ fn parse_duration(text: &str) -> Result<f64, &'static str> {
 
 /// Parses an interval. A unit is required, because a bare `30` could mean minutes or seconds.
 fn parse_interval(text: &str) -> Result<f64, &'static str> {
-    if text.ends_with(char::is_alphabetic) { parse_duration(text) } else { Err("give a unit, such as 30m or 1h") }
+    if text.ends_with(char::is_alphabetic) { parse_duration(text) } else { Err("specify a unit, such as 30m or 1h") }
 }
 
 fn parse_target(text: &str) -> Result<(f64, f64), &'static str> {

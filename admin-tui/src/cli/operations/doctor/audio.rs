@@ -11,13 +11,13 @@ pub(super) fn check_recording_audio(cluster: &Cluster) -> Check {
     let mut lost = Vec::new();
     if messages > 0 {
         lost.push(format!(
-            "{messages} voicemail messages have lost their audio: find them with `strowger \
+            "{messages} voicemail messages are missing their audio files: find them with `strowger \
              voicemail list`, return the calls and delete the messages"
         ));
     }
     if calls > 0 {
         lost.push(format!(
-            "{calls} recordings have lost their audio: restore the old node's `recordings` \
+            "{calls} recordings are missing their audio files: restore the old node's `recordings` \
              directory if you have a copy; otherwise they expire with the retention period"
         ));
     }

@@ -27,7 +27,7 @@ fn assess(zones: &[Zone], problems: Vec<String>) -> Check {
         return check(NAME, &[findings.join("; ")], String::new()).with_severity(Outcome::Warning);
     }
     if zones.iter().any(|zone| zone.recordings_at_risk.is_none() || zone.attachments_at_risk.is_none()) {
-        let reason = "quorum and service survive the loss of any one zone; counting the copies timed out";
+        let reason = "quorum and service survive the loss of any one zone; the file replica count timed out";
         return unknown(reason.to_owned());
     }
     let names: Vec<&str> = zones.iter().map(|zone| zone.name.as_str()).collect();

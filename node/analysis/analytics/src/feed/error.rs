@@ -14,7 +14,7 @@ pub enum ReportingDbError {
     #[error("the reporting database has not caught up with recent changes")]
     Behind,
     /// This many source rows are missing.
-    #[error("the reporting database lacks stored rows that cannot be decoded ({0})")]
+    #[error("the reporting database is missing rows that cannot be decoded ({0})")]
     Unreadable(usize),
     /// The remaining disk space is reserved for Raft.
     #[error("the reporting database is paused because disk space is low")]
@@ -23,7 +23,7 @@ pub enum ReportingDbError {
     #[error("the reporting database is paused until a long-running query ends")]
     WalFull,
     /// The source is unavailable.
-    #[error("cannot feed the reporting database: {0}")]
+    #[error("cannot update the reporting database: {0}")]
     Store(#[from] StoreError),
     #[error("cannot access the reporting database's file: {0}")]
     Io(#[from] std::io::Error),
@@ -34,7 +34,7 @@ pub enum ReportingDbError {
     Postgres(String),
     /// PostgreSQL was fed by the cluster with this ID.
     #[error(
-        "PostgreSQL has the data of cluster {0}: use another database, or overwrite it with `strowger reporting rebuild --postgres --take-over`"
+        "PostgreSQL contains data from cluster {0}: use another database, or overwrite it with `strowger reporting rebuild --postgres --take-over`"
     )]
     OtherCluster(String),
 }

@@ -51,7 +51,7 @@ impl Analytics {
         while let Some(postgres) = self.postgres.get() {
             let started = Instant::now();
             let has_more = self.blocking(|this| this.postgres.get().is_some_and(PostgresReplica::step)).await;
-            let alarm = postgres.health.lock().alarm("PostgreSQL's reporting database");
+            let alarm = postgres.health.lock().alarm("the PostgreSQL reporting database");
             set_alarm(&alarms, code::REPORTING_POSTGRES, alarm, "check the database, and [reporting] in the node file");
             if has_more {
                 self.yield_to_calls(started).await;

@@ -37,7 +37,7 @@ impl Analytics {
         encoding::encode_into(&request, &mut frame);
         let response = self.cluster.call(node.0, RequestPriority::Bulk, frame, timeout).await;
         let decoded = response.ok().and_then(|bytes| encoding::decode(&bytes).ok());
-        decoded.unwrap_or_else(|| Err("the node does not respond, or runs an older version".to_owned()))
+        decoded.unwrap_or_else(|| Err("the node is not responding, or runs an older version".to_owned()))
     }
 
     pub async fn serve(self: &Arc<Self>, body: &[u8]) -> Vec<u8> {

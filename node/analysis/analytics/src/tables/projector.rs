@@ -186,7 +186,7 @@ fn decode_source<T: DeserializeOwned>(value: &[u8]) -> Result<T, UnreadableRow> 
 
 impl fmt::Display for UnreadableRow {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("the stored row does not decode")
+        out.write_str("cannot decode the stored row")
     }
 }
 

@@ -159,7 +159,7 @@ fn retain_queue_calls(log: &mut CallLog) {
         log.note(others, "no CDR ends in Queue(), so all calls count as inbound");
     } else {
         log.calls.retain(|call| !call.queue.is_empty());
-        log.note(others, "calls that did not end in Queue() are left out");
+        log.note(others, "calls that did not end in Queue() are skipped");
     }
 }
 

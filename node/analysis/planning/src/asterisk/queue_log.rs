@@ -86,8 +86,8 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
     }
     log.is_queue_log = true;
     log.note(duplicates, "duplicate calls are counted once");
-    log.note(reader.orphans, "calls without ENTERQUEUE are left out");
-    log.note(reader.open.len(), "calls whose end is not in the log");
+    log.note(reader.orphans, "calls without ENTERQUEUE are skipped");
+    log.note(reader.open.len(), "calls with no end event in the log");
     Ok(log)
 }
 

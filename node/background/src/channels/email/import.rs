@@ -240,7 +240,7 @@ async fn upload(
         files.clear();
         let mib = limits::EMAIL_BYTES >> 20;
         content.notices.push(format!(
-            "This e-mail exceeds {mib} MiB, so its attachments were left out. It remains in the mailbox."
+            "This e-mail exceeds {mib} MiB, so its attachments were omitted. It remains in the mailbox."
         ));
     }
     if !context.has_level(3) {

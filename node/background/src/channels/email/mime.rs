@@ -136,7 +136,7 @@ impl Walk {
         for raw in parts {
             match split(raw) {
                 Ok((header, body)) => children.push(self.part(&header, body, depth + 1)),
-                Err(reason) => self.notice(&format!("A MIME part was left out: {reason}.")),
+                Err(reason) => self.notice(&format!("A MIME part was omitted: {reason}.")),
             }
         }
         match media_type.as_str() {
@@ -151,7 +151,7 @@ impl Walk {
         let (parts, levels) = (limits::MIME_PARTS, limits::MIME_DEPTH);
         let fits = self.parts <= parts && depth <= levels;
         if !fits {
-            self.notice(&format!("Content beyond {parts} MIME parts or {levels} levels was left out."));
+            self.notice(&format!("Content beyond {parts} MIME parts or {levels} levels was omitted."));
         }
         fits
     }
@@ -248,7 +248,7 @@ impl Walk {
         let body = content.html.map(Node::Html).or(content.text.map(Node::Text));
         self.fallback = Some(body.unwrap_or(Node::Empty));
         if content.is_partial {
-            self.notice(&format!("{} could be unpacked only in part.", container.name));
+            self.notice(&format!("{} could only be partially extracted.", container.name));
             self.files.push((Rank::Container, container));
         }
     }
@@ -259,7 +259,7 @@ impl Walk {
             Node::Text(text) => Body { text: text.replace("\r\n", "\n").replace('\0', ""), html: None },
             Node::Html(mut source) => {
                 if markup_bytes(&source) > limits::HTML_BYTES {
-                    self.notice("The HTML was shortened, and is attached in full as message.html.");
+                    self.notice("The HTML was truncated, and is attached in full as message.html.");
                     self.files
                         .push((Rank::Attachment, File::new("message.html", "text/html", source.clone().into_bytes())));
                     source.truncate(source.floor_char_boundary(limits::HTML_BYTES));

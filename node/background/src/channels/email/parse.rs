@@ -82,7 +82,7 @@ fn truncate_to_limits(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     if text.len() > BODY_BYTES - NOTICES_BYTES {
         files.insert(0, File::new("message.txt", "text/plain", text.clone().into_bytes()));
         text.truncate(text.floor_char_boundary(BODY_BYTES - NOTICES_BYTES));
-        notices.push("The text was shortened, and is attached in full as message.txt.".to_owned());
+        notices.push("The text was truncated, and is attached in full as message.txt.".to_owned());
     }
     if body.html.take_if(|html| html.len() > BODY_BYTES).is_some() {
         notices.push("The HTML is too large, and is shown as plain text.".to_owned());
@@ -99,7 +99,7 @@ fn truncate_to_limits(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     }
     if !omitted.is_empty() {
         let (mib, names) = (ATTACHMENT_BYTES >> 20, omitted.join(", "));
-        notices.push(label(&format!("Attachments beyond {ATTACHMENTS} files or {mib} MiB were left out: {names}")));
+        notices.push(label(&format!("Attachments beyond {ATTACHMENTS} files or {mib} MiB were omitted: {names}")));
     }
     let content = MessageContent { html: body.html, notices, ..MessageContent::text(text) };
     (content, kept)

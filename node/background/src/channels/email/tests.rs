@@ -36,7 +36,7 @@ fn malformed_mail_keeps_its_text_and_gets_a_notice() {
         ("Content-Type: application/pdf\nContent-Transfer-Encoding: base64\n\n???", "invalid base64"),
         (nested.as_str(), "20 levels"),
         (parts.as_str(), "200 MIME parts"),
-        (files.as_str(), "left out: attachment-51.pdf"),
+        (files.as_str(), "omitted: attachment-51.pdf"),
     ] {
         let content = multipart("mixed", &["\nhello", part]).message.content;
         assert!(

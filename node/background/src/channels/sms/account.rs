@@ -183,7 +183,7 @@ impl<'a> Account<'a> {
         let limit = now.plus(max.as_secs() * 1_000);
         let deadline = self.context.state.read().delivery_deadline(&*rows, row, message, limit);
         match deadline.unwrap_or(limit).since(now) / 1_000 {
-            0 => Err(Failure::temporary("the calling hours have closed")),
+            0 => Err(Failure::temporary("outside calling hours")),
             seconds => Ok(Duration::from_secs(seconds)),
         }
     }

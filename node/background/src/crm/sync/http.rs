@@ -38,7 +38,7 @@ pub(super) fn sync(
         let failed =
             |reason: String| SyncAbort::Failed(if page == 1 { reason } else { format!("page {page}: {reason}") });
         if !visited.insert(blake3::hash(url.as_str().as_bytes())) {
-            return Err(failed("the pagination leads back to an earlier page".to_owned()));
+            return Err(failed("the pagination loops back to an earlier page".to_owned()));
         }
         let is_whole_file = page == 1 && !is_json;
         let previous = job.watermark().filter(|_| is_whole_file);

@@ -67,7 +67,7 @@ impl Stream {
 /// trying the others.
 async fn dial(endpoint: &Endpoint) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host((endpoint.host.clone(), endpoint.port)).await?.collect();
-    let mut result = Err(io::Error::other("the host has no address"));
+    let mut result = Err(io::Error::other("the host name resolved to no addresses"));
     for address in addresses {
         let connected = timeout(limits::SMTP_CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         result = connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));

@@ -53,7 +53,7 @@ impl Report<'_> {
         let mut section = Section::from_table(
             Table { text_columns: 3, ..Table::new(t("Targets", "目标"), &headings, summary) },
             t(
-                "The result covers this report's period. Each day is judged over the window that ends with it.",
+                "The result covers this report's period. Each day is evaluated over its trailing window.",
                 "结果按本报表周期计算；每天是否达标，按截至当天的考核窗口判定。",
             ),
         )?;

@@ -71,7 +71,7 @@ impl Report<'_> {
             charts: vec![volume, service, staff],
             tables: vec![self.interval_table(&intervals, goal)],
             note: t(
-                "A call is offered in the interval it arrives, and answered or abandoned in the one its wait ends.",
+                "A call counts as offered in its arrival interval, and as answered or abandoned in the interval in which it leaves the queue.",
                 "呼入计入到达时段，接听和放弃计入等待结束的时段。",
             )
             .to_owned(),

@@ -390,7 +390,7 @@ impl Column {
             *text = value;
         } else if let Some(value) = locale.normalize(self.format, text) {
             if let Some(notation) = self.notation {
-                return Err(format!("does not fit {}", notation.flag()));
+                return Err(format!("does not match {}", notation.flag()));
             }
             *text = value;
         } else if matches!(text.as_str(), "0/0/00" | "0000-00-00") {

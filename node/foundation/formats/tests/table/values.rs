@@ -23,7 +23,7 @@ fn ambiguous_column_error_reports_line_and_flag() {
     let chosen = Options { date_order: Some(DateOrder::DayFirst), ..options("49") };
     let found = rows(&open("date\n03/04/2025\n03/22/2025", &chosen).expect("unambiguous"));
     assert_eq!(found[0], "2: 2025-04-03");
-    assert!(found[1].ends_with("does not fit --date-order dmy"));
+    assert!(found[1].ends_with("does not match --date-order dmy"));
 }
 
 #[test]

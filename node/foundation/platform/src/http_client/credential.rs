@@ -44,7 +44,7 @@ impl Credential {
         };
         let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
         if site.integration_url(&self.integration).and_then(|url| origin(&url)) != origin(url) {
-            return Err(format!("credential {name} belongs to another host"));
+            return Err(format!("credential {name} is bound to a different origin"));
         }
         let bearer = |token: &str| send(Some((AUTHORIZATION, format!("Bearer {token}").as_str())));
         if spec.token_url.is_none() {
@@ -74,7 +74,7 @@ impl Credential {
             return Ok(None);
         };
         if site.integration_url(&self.integration).as_deref() != Some(servers) {
-            return Err(format!("credential {name} belongs to another host"));
+            return Err(format!("credential {name} is bound to a different origin"));
         }
         self.access_token(name, &self.oauth(site, name, spec)?, rejected).map(Some)
     }

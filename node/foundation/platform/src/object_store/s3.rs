@@ -95,7 +95,7 @@ impl S3 {
                 return Ok(());
             }
             if versions == previous {
-                return Err(io::Error::new(LOCKED, "the store confirms the deletion, but still lists the object"));
+                return Err(io::Error::new(LOCKED, "the object is still listed after a successful delete"));
             }
             for version in &versions {
                 let mut reply = self.delete_version(name, version)?;

@@ -40,7 +40,7 @@ pub(super) fn check_variable_value<'n>(
 ) -> Result<(), OperatorError> {
     let parts = text.value.split_once('=').filter(|(_, value)| !value.is_empty() && value.trim() == *value);
     let (name, _) = parts
-        .ok_or_else(|| invalid_value(text, "a question with an answer", "write it as \"score=5\", without spaces"))?;
+        .ok_or_else(|| invalid_value(text, "a question=answer pair", "write it as \"score=5\", without spaces"))?;
     check_reference("question", name, &text.location, known.map(String::as_str))
 }
 

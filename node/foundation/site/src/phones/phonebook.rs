@@ -126,7 +126,7 @@ pub(crate) fn overflow_warnings(site: &Site) -> Vec<String> {
     counts.retain(|_, count| *count > PHONEBOOK_ENTRIES);
     let warnings = counts.into_iter().map(|(client, count)| {
         let owner = client.map(|name| format!(" of client {name}")).unwrap_or_default();
-        format!("the phonebook{owner} has {count} entries, but phones get only {PHONEBOOK_ENTRIES}: set unlisted = true on some extensions")
+        format!("the phonebook{owner} has {count} entries, but phones are limited to {PHONEBOOK_ENTRIES}: set unlisted = true on some extensions")
     });
     warnings.collect()
 }

@@ -88,7 +88,7 @@ pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<
         return Ok(());
     }
     Err(value_error(
-        "`direct_dial` needs a one-digit question, or a `play` or `say` step after the last question",
+        "`direct_dial` requires a single-digit input step, or a `play` or `say` step after the last input step",
         "add one, or route the collected digits with {go = \"extension:{VARIABLE}\"}",
         part.location_of("direct_dial"),
     ))

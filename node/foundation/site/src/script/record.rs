@@ -45,7 +45,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
     .since(1),
     DraftKey::text(
         "again",
-        "\"say: To hear it press 1, to speak again 2, else hash.\"",
+        "\"say: Press 1 to listen, 2 to re-record, or hash to continue.\"",
         "review prompt after recording: 1 plays it back, 2 re-records, anything else continues. \
          No review by default",
         |reader, step, text| {

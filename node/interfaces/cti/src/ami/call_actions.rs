@@ -82,7 +82,7 @@ impl Manager {
         // Clients end the number with # to skip Asterisk's digit timeout.
         let to = to.trim_end_matches('#').to_owned();
         if transferor.leg.extension.is_none() && transferor.leg.agent.is_none() {
-            return Err("Transfer failed: only the party that an extension talks to can be transferred".into());
+            return Err("Transfer failed: only a party connected to an extension can be transferred".into());
         }
         if !self.session.can_transfer_as(transferor.leg)? {
             return Err("Permission denied".into());

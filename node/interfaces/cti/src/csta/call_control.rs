@@ -84,7 +84,7 @@ impl Services {
         if requester.leg.is_some_and(|leg| self.context.state.read().is_blind_only(call.source.id, leg, &number)) {
             return Err(Failure::operation(
                 "requestIncompatibleWithCalledDevice",
-                format!("{to} is a queue, IVR, mailbox, room or parking slot: use SingleStepTransferCall"),
+                format!("{to} is a queue, IVR, mailbox, conference or parking slot: use SingleStepTransferCall"),
             ));
         }
         self.session.command(transfer(&call, &requester, to, true)).await?;

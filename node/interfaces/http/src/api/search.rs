@@ -45,7 +45,7 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
     if query.q.len() > QUERY_BYTES {
         return Err(ApiError::bad_request(
             format!("the search text exceeds {QUERY_BYTES} bytes"),
-            "search for a few words",
+            "shorten the search text",
         ));
     }
     let terms = SearchTerm::parse(&query.q, &reader.site()?, &reader.mask);
@@ -57,7 +57,7 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
     if period.is_empty() {
         return Err(ApiError::bad_request(
             "`to` is not after `from`",
-            "`to` is exclusive: for one day, specify the next",
+            "`to` is exclusive: to search a single day, set it to the following day",
         ));
     }
     let cursor = non_blank(query.before).map_or(Ok(SearchCursor::START), |text| {

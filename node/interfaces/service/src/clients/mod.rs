@@ -106,7 +106,7 @@ impl NodeContext {
         let state = self.state.read();
         if state.tokens.get(&id).is_some_and(|row| is_suspended(&state, &row.spec)) {
             let mut error =
-                self.forbid(principal, "belongs to a client, and is suspended while the agent serves another");
+                self.forbid(principal, "belongs to a client, and is suspended while the agent serves another client");
             "ask an administrator for a login without a client".clone_into(&mut error.0.next);
             return Err(error);
         }

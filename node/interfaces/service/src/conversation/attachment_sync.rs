@@ -217,6 +217,6 @@ impl AttachmentSync {
         }
         let listed: Vec<String> = self.lost.iter().take(LISTED_MAX).map(ToString::to_string).collect();
         let what = format!("attachments without an intact replica: {} ({})", self.lost.len(), listed.join(", "));
-        alarms.warning(code::ATTACHMENT_LOST, "", what, "copy them back; see `strowger explain SW1177`");
+        alarms.warning(code::ATTACHMENT_LOST, "", what, "restore the files; see `strowger explain SW1177`");
     }
 }

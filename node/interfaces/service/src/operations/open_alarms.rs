@@ -203,7 +203,7 @@ impl NodeContext {
         let mut found = Vec::new();
         for (node, theirs) in self.cluster.incompatible_nodes() {
             let (node, ours) = (NodeId(node), self.cluster.build());
-            let what = format!("{node} was refused: its build {theirs} cannot run with {ours}");
+            let what = format!("{node} was refused: its build {theirs} is incompatible with {ours}");
             let next = "install the same build on all nodes; see `strowger explain SW0428`";
             found.push(Finding::new("SW0428", node, what, next));
         }

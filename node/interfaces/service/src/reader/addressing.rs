@@ -38,11 +38,11 @@ impl Reader {
     pub fn require_envelopes(&self, medium: Medium) -> Result<(), ApiError> {
         if medium != Medium::Email {
             return Err(ApiError::bad_request(
-                "only e-mail has further recipients, forwarding and quotation",
-                "send the text alone",
+                "only e-mail supports additional recipients, forwarding and quoting",
+                "send only the text",
             ));
         }
-        self.require_level(3, "further recipients, forwards and quotations")
+        self.require_level(3, "additional recipients, forwarding and quoting")
     }
 
     /// The envelope of a draft. Its recipients are stored as typed, without validation.
@@ -73,7 +73,7 @@ impl Reader {
         }
         if new.note {
             return Err(ApiError::bad_request(
-                "an internal note has no recipients or quotation",
+                "an internal note cannot have recipients or quoted text",
                 "give only `text` and `attachments`",
             ));
         }

@@ -67,7 +67,7 @@ impl Reader {
     /// The principal's agent, or a 400.
     pub fn require_agent(&self) -> Result<AgentId, ApiError> {
         let next = "log in as an agent, or use an agent token";
-        self.agent().ok_or_else(|| ApiError::bad_request("this list belongs to the agent desktop", next))
+        self.agent().ok_or_else(|| ApiError::bad_request("this list is only available to agents", next))
     }
 
     /// Searches the agent's directory.

@@ -83,12 +83,12 @@ impl Reader {
         };
         let state = self.state();
         if let Some(name) = state.extension_user(&access.tenant, number).map(UserRow::name) {
-            let what = format!("extension {number} already has the user {name}");
+            let what = format!("extension {number} is already assigned to user {name}");
             return Err(ApiError::new(code::REFUSED, what, "remove that user first, or choose another extension"));
         }
         Ok(state.ownership_history(&access.tenant).first_visible_id(number, u64::MAX).map(|_| {
             format!(
-                "extension {number} had another holder: its forwarding, greetings and any voicemail PIN set by phone are \
+                "extension {number} had a previous owner: its forwarding, greetings and any voicemail PIN set by phone are \
                  cleared. Earlier calls and voicemail are hidden from the new user; review the \
                  voicemail with `strowger voicemail show {number}`"
             )

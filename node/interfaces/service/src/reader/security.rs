@@ -101,7 +101,7 @@ impl Reader {
         self.check_portal_extension(access)?;
         let state = self.state();
         if is_suspended(&state, access) {
-            return Err(self.forbid("may not give a client the login of an agent who also serves another"));
+            return Err(self.forbid("may not create a client-scoped login for an agent who also serves another client"));
         }
         let Some(client) = self.scope.client() else {
             return Ok(());

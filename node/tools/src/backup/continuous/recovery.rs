@@ -46,7 +46,7 @@ impl<'a> Recovery<'a> {
     pub(crate) fn export_rows(&mut self, target: Target, rows: &Path) -> Result<ExportedState, OperatorError> {
         let catalog = self.catalog;
         if let (Target::Latest, Some(reason)) = (target, &catalog.head_error) {
-            let next = format!("to restore what is left, add --until {}", catalog.last().at);
+            let next = format!("to restore the available entries, add --until {}", catalog.last().at);
             return Err(OperatorError {
                 next,
                 ..damaged_archive_error(format!("{reason}, so the end of the log is unknown"))

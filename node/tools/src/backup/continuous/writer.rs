@@ -181,7 +181,7 @@ impl Writer {
             archive.timelines()
         });
         let timeline = earlier.await?.last().map_or(1, |last| last + 1);
-        tracing::info!(timeline, archive = self.archive.location(), "continuous backup begins a timeline");
+        tracing::info!(timeline, archive = self.archive.location(), "continuous backup started a new timeline");
         Ok(Head {
             format: FORMAT,
             cluster: self.context.cluster.cluster_id().to_string(),

@@ -169,7 +169,7 @@ impl Assembler {
         self.exit();
         for at in std::mem::take(&mut self.exit_jumps) {
             let distance = i16::try_from(self.instructions.len() - at - 1);
-            self.instructions[at].offset = distance.expect("the program is short");
+            self.instructions[at].offset = distance.expect("jump offset fits in i16");
         }
         self.alu(Register::R0, Operation::Move, early_exit_code);
         self.exit();

@@ -92,12 +92,12 @@ pub fn parse_length(head: &[u8]) -> Result<usize, ParseError> {
             let length = parse_content_length(value)?;
             // Conflicting lengths would make the frame boundary ambiguous.
             if found.is_some_and(|other| other != length) {
-                return Err(length_error("repeated with another value"));
+                return Err(length_error("conflicting values"));
             }
             found = Some(length);
         }
     }
-    found.ok_or(length_error("missing on a stream"))
+    found.ok_or(length_error("missing on a stream transport"))
 }
 
 fn length_error(reason: &'static str) -> ParseError {
@@ -289,7 +289,7 @@ fn check_request(request: &Request) -> Result<(), ParseError> {
     check_common(headers)?;
     let cseq = headers.cseq();
     if cseq.is_none_or(|cseq| cseq.method != request.method) {
-        return Err(ParseError::new("method differs", Some(&HeaderName::CSeq)));
+        return Err(ParseError::new("method mismatch", Some(&HeaderName::CSeq)));
     }
     let single = [HeaderName::MaxForwards, HeaderName::Expires, HeaderName::ContentType];
     check_single(headers, &single)?;

@@ -131,7 +131,7 @@ impl HostRoutes {
             // gone.
             let is_vacant = !is_superseded && has_session(*address);
             if entry.poll_restore(is_vacant, Instant::now()) {
-                warn!(%address, "the routers lost the newer holder of this service address; restoring it");
+                warn!(%address, "the route to the newer holder of this service address is gone; restoring the local route");
                 install(netlink, *address, entry).await;
             } else if !entry.is_yielded && is_superseded {
                 warn!(%address, "the routers prefer a newer holder of this service address; releasing it");

@@ -32,7 +32,7 @@ impl NodeLegs {
             if is_connected {
                 return this.send_invite(&call, leg);
             }
-            debug!(%leg, phone = %flow.remote, "phone has no open connection and does not accept one");
+            debug!(%leg, phone = %flow.remote, "phone has no open connection and connecting to it failed");
             // The phone will reconnect, so this must not count as a missed call for its agent.
             report_event(&this.shared, leg, ended_event(Cause::FAILURE));
         });

@@ -38,7 +38,7 @@ macro_rules! causes {
 }
 
 causes! {
-    Challenged "challenged" "Challenged for authentication, as every call from a phone is at first.",
+    Challenged "challenged" "Challenged for authentication; normal for the first INVITE of a call from a phone.",
     WrongPassword "wrong_password" "Authentication failed, or the source is banned.",
     TooManyCalls "too_many_calls" "The source reached the concurrent call limit for guests.",
     RateLimited "too_fast" "The per-source or total guest call rate limit was exceeded.",
@@ -47,7 +47,7 @@ causes! {
     TooLong "too_long" "The INVITE, or a name in it, is too long to store.",
     UnacceptableOffer "description" "No supported audio codec was offered.",
     UnknownNumber "unknown_number" "The dialled number is unknown or empty.",
-    NoRoute "not_here" "The number belongs to the other PBX, which tried this one first.",
+    NoRoute "not_here" "The number belongs to the peer PBX that sent the call.",
     Unreachable "unreachable" "The called extension is not registered.",
     Busy "busy" "This node is not accepting new calls.",
     MediaCpu "media_cpu" "The media threads are at their CPU limit.",

@@ -104,10 +104,10 @@ impl User {
         };
         if let Some(strategy) = value("findmefollow_strategy").filter(|text| !fold(text).starts_with("ringall")) {
             self.notes
-                .push(format!("Follow Me strategy \"{}\" ignored: all numbers ring at once", cell::excerpt(strategy)));
+                .push(format!("Follow Me strategy \"{}\" ignored: all numbers ring simultaneously", cell::excerpt(strategy)));
         }
         if own_numbers.is_empty() {
-            self.notes.push("its own phones keep ringing with Follow Me, although the list omits them".to_owned());
+            self.notes.push("the extension's phones still ring, although the Follow Me list omits them".to_owned());
         }
         self.follow_me = Some(FollowMeColumns {
             numbers,

@@ -137,7 +137,7 @@ impl Scope<'_> {
         let weight = |values: &Values| values.get("weight").and_then(Value::as_u64).unwrap_or(1);
         let granted = old.filter(|_| !is_newly_assigned).map_or(1, weight);
         if weight(new) > granted && self.shares_agents(new) {
-            return Err(forbidden("raise `weight` of a campaign whose agents also work for one that is out of scope"));
+            return Err(forbidden("raise `weight` of a campaign that shares agents with an out-of-scope campaign"));
         }
         Ok(())
     }
@@ -192,7 +192,7 @@ impl Scope<'_> {
             && !self.billable_clients(&self.objects, old).contains(&None);
         match lost.or(frees_queue.then_some("client")) {
             Some(key) => Err(forbidden(&format!(
-                "remove or move campaign {name}, the last with the administrator's `{key}`: pause it, or add its successor first"
+                "remove or move campaign {name}, the last with the administrator's `{key}`: pause it, or add a replacement first"
             ))),
             None => Ok(()),
         }

@@ -162,7 +162,7 @@ impl<'e> Scope<'e> {
         match value.strip_prefix("extension:") {
             Some(name) if self.owns("extension", name) => ": it forwards to an external number",
             None if key == "extension" && self.owns("extension", value) => {
-                ": it has a name, caller ID, phone, route or voicemail, so it may be someone else's"
+                ": it has a name, caller ID, phone, route or voicemail, so it may belong to another user"
             }
             _ => "",
         }

@@ -38,7 +38,7 @@ pub(super) fn second_party(site: &Site, request: &Request) -> Outcome<String> {
             let found = site.numbers.iter().find(|(number, spec)| spec.target == target || number.as_str() == argument);
             found
                 .map(|(number, _)| number.clone())
-                .ok_or_else(|| Failure(format!("No number leads to queue {argument}")))
+                .ok_or_else(|| Failure(format!("No number routes to queue {argument}")))
         }
         _ => Err(Failure(format!("Application {application} is not supported; use Dial, Queue, ChanSpy or Exten"))),
     }

@@ -210,7 +210,7 @@ fn add_facets(reader: &Reader, query: &CdrQuery, filter: &mut CdrSearchFilter) -
     }
     if words.len() > limits::SEARCH_WORDS_MAX {
         let next = format!("use at most {}", limits::SEARCH_WORDS_MAX);
-        return Err(ApiError::bad_request("too many search words", &next));
+        return Err(ApiError::bad_request("too many search terms", &next));
     }
     filter.facets = reader.site().ok().map(|site| Facets {
         terms: facets::terms(&words, &site, &reader.mask),

@@ -98,8 +98,8 @@ fn to_api_error(error: &CaError) -> ApiError {
             let next = format!("use {} to {} days", CA_DAYS.start(), CA_DAYS.end());
             return ApiError::bad_request(error.to_string(), &next);
         }
-        CaError::Waiting(_) => "start each, or remove it with `strowger node remove`, and repeat the command",
-        CaError::Unstarted(_) => "start each, or add --force and let it join again later",
+        CaError::Waiting(_) => "start these nodes or remove them with `strowger node remove`, then retry",
+        CaError::Unstarted(_) => "start these nodes, or add --force and rejoin them later",
         CaError::NoRotation => "start one with `strowger ca rotate`",
         CaError::Staged => AFTER_STAGING,
         CaError::Activated => AFTER_ACTIVATION,

@@ -181,7 +181,7 @@ fn recipient(
     to: &str,
     (customer, case): (Option<&Customer>, Option<&Case>),
 ) -> Result<String, String> {
-    let missing = || "no single address of the recipient is known".to_owned();
+    let missing = || "the recipient's address is unknown or ambiguous".to_owned();
     match (medium, to) {
         (Medium::Sms, "") => {
             let number =

@@ -56,7 +56,7 @@ async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
     let best = configured.min_by_key(|copy| copy.state == "failed");
     best.map(|copy| copy.node.into()).ok_or_else(|| {
         let next = "set `postgres` in [reporting] of the node file, and restart the node";
-        ApiError::new(code::REFUSED, "no running node feeds PostgreSQL", next)
+        ApiError::new(code::REFUSED, "no running node exports to PostgreSQL", next)
     })
 }
 

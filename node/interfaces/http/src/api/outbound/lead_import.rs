@@ -24,7 +24,7 @@ use crate::limits;
 
 const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
 const AMBIGUOUS: &str =
-    "a lead with this ID and another number stays open; if it is the same person, import the row with that number";
+    "a lead with this ID but a different number is still open; if it is the same person, import the row with that number";
 
 pub async fn import_default(
     reader: Reader,
@@ -102,7 +102,7 @@ fn not_added_error(mut total: api::TasksImported) -> ApiError {
     let (what, next) = match total.rejects.pop() {
         Some(reject) => return invalid_body(reject.reason),
         None if total.dnc > 0 => (BLOCKED, "see `strowger dnc list`"),
-        None if total.finished > 0 => ("the lead's status means finished", "it is stored, but not dialled"),
+        None if total.finished > 0 => ("the lead's status marks it as finished", "it is stored, but not dialled"),
         None => {
             ("this person's lead is finished", "to contact them again, set `recycle` or use `strowger list recycle`")
         }
@@ -175,7 +175,7 @@ fn batch_template(
     }
     let site = reader.site()?;
     if reader.is_list_name_taken(&site, campaign, list) {
-        let what = format!("list {list} dates from before the campaign was in your scope");
+        let what = format!("list {list} was created before the campaign entered your scope");
         return Err(ApiError::new(code::REFUSED, what, "use another list name"));
     }
     let client = site.campaign(campaign).and_then(|spec| site.client_of_campaign(spec));

@@ -94,8 +94,8 @@ fn comment_position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewCommen
             let last = reader.row::<ConversationRow>(id).map_or(0, |row| u64::from(row.messages));
             if new.at_ms.is_some() || new.message.is_some_and(|seq| !(1..=last).contains(&seq)) {
                 return Err(ApiError::bad_request(
-                    "the conversation has no such position",
-                    &format!("name a message from 1 to {last}"),
+                    "the position is out of range for this conversation",
+                    &format!("use a message number from 1 to {last}"),
                 ));
             }
             return Ok(new.message);
@@ -107,7 +107,7 @@ fn comment_position(reader: &Reader, row: &ReviewRow, new: &api::NewReviewCommen
     };
     if new.message.is_some() || new.at_ms.is_some_and(|at| at > length_ms + POSITION_SLACK_MS) {
         return Err(ApiError::bad_request(
-            "the call has no such position",
+            "the position is out of range for this call",
             &format!("use a time up to {}", format_duration(length_ms)),
         ));
     }

@@ -37,7 +37,7 @@ fn site_findings(site: &Site) -> [AuditFinding; 5] {
         finding(
             "callers on trunks may dial out",
             trunks(|spec| spec.may_dial_out),
-            "keep may_dial_out for your own PBXs",
+            "set may_dial_out only on trunks to your own PBXs",
         ),
         finding("trunks allow unencrypted calls", trunks(|spec| spec.secure != EncryptionPolicy::Required), encrypt),
         finding(

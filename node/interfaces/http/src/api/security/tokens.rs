@@ -91,11 +91,11 @@ pub(crate) fn token_spec(
         ApiError::bad_request(what, "use admin, supervisor, team_lead, agent, reader, auditor or user")
     })?;
     if is_team_lead == request.teams.is_empty() {
-        let what = "the role team_lead needs a team, and no other role takes one";
+        let what = "the role team_lead requires a team; other roles cannot have one";
         return Err(ApiError::bad_request(what, next));
     }
     if (role == Role::User) != request.extension.is_some() {
-        let what = "the role user needs an extension, and no other role takes one";
+        let what = "the role user requires an extension; other roles cannot have one";
         return Err(ApiError::bad_request(what, next));
     }
     let client = request.client.map(ClientName::from).or_else(|| scope().client().cloned());

@@ -22,7 +22,7 @@ use strowger_service::error::ApiError;
 use strowger_state::State;
 
 /// Prefix of the warning about the voicemail of a reassigned name.
-pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";
+pub(super) const VOICEMAIL_WARNING: &str = "the previous owner's voicemail";
 
 /// Checks the change from version `base` to `site`, and returns its warnings.
 pub(super) async fn check(
@@ -47,16 +47,16 @@ pub(super) async fn check(
                 found.map(|data| (data, "choose another name, or restore the client with `strowger site rollback`"));
         }
         if let Some((data, next)) = blocker {
-            let what = format!("{kind} {name} would pass to another holder, but still has {data}");
+            let what = format!("{kind} {name} would be reassigned to a new owner, but still has {data}");
             return Err(ApiError::new(code::NAME_HAS_DATA, what, next));
         }
         if is_reuse && matches!(handover.kind, NameKind::Agent | NameKind::Queue) {
-            warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of the removed one; `strowger site rollback` restores that one"));
+            warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of its removed predecessor; `strowger site rollback` restores the predecessor"));
         }
         if is_reuse && handover.kind == NameKind::Campaign {
             let key = (site.tenant.clone(), name.into());
             let open = context.state.read().campaigns.get(&key).map_or(0, |row| row.counts.remaining());
-            warnings.extend((open > 0).then(|| format!("campaign {name} resumes the {open} open lead(s) of the removed one; use another name to start empty")));
+            warnings.extend((open > 0).then(|| format!("campaign {name} resumes the {open} open lead(s) of its removed predecessor; use another name to start empty")));
         }
         let count =
             context.state.read().handed_over_voicemails(&site.tenant, handover).filter(|row| row.is_message()).count();
@@ -74,7 +74,7 @@ fn displaced_users(state: &State, site: &Site, handovers: &[NameHandover<'_>]) -
         let is_reassigned = !user.access.has_owner_in(site)
             || handovers.iter().any(|handover| handover.kind == NameKind::Extension && handover.name == number.as_str());
         (is_reassigned && site.extensions.contains_key(number)).then(|| {
-            format!("user {name} is removed, because extension {number} changes hands; `strowger site rollback` restores the user")
+            format!("user {name} is removed, because extension {number} is reassigned; `strowger site rollback` restores the user")
         })
     });
     warnings.collect()
@@ -91,7 +91,7 @@ fn live_blocker(state: &State, tenant: &TenantId, handover: NameHandover<'_>) ->
         NameKind::Campaign => {
             let has_list = state.campaigns.contains_key(&(tenant.clone(), name.into()));
             (has_list && handover.old.ownership != handover.new.ownership)
-                .then_some(("its call list and results", "give the campaign of the new client or queue another name"))
+                .then_some(("its call list and results", "use a different campaign name for the new client or queue"))
         }
         NameKind::Queue => {
             let mut open = state.conversations.values();

@@ -19,7 +19,7 @@ pub async fn show(reader: Reader, Query(query): Query<ReplayQuery>) -> Result<Js
     let (now, zone) = (reader.now(), reader.zone());
     let at = match (query.at.as_deref(), query.call.as_deref()) {
         (Some(_), Some(_)) => {
-            return Err(ApiError::bad_request("both a time and a call are given", "choose one of them"));
+            return Err(ApiError::bad_request("a time and a call are mutually exclusive", "specify only one"));
         }
         (Some(text), None) => match parse_instant(text.trim(), now, &zone) {
             Some(at) if at <= now => at,

@@ -125,8 +125,8 @@ impl Search {
         let terms = Phrase::terms(text);
         if text.len() > QUERY_BYTES || terms.is_empty() && !text.is_empty() {
             return Err(ApiError::bad_request(
-                format!("the search text has no word, or exceeds {QUERY_BYTES} bytes"),
-                "search for a few words",
+                format!("the search text contains no words or exceeds {QUERY_BYTES} bytes"),
+                "use a few search terms",
             ));
         }
         let speaker = query.speaker.as_deref().map(|name| {

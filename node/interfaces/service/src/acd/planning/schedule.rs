@@ -124,7 +124,7 @@ impl Planner<'_> {
             if u64::from(day) < first || day > last {
                 return fail(
                     format!("{} is out of range", shift.day),
-                    "shifts may reach `records_days` back and two years ahead",
+                    "shifts can be at most `records_days` in the past and two years in the future",
                 );
             }
             let (start, end) = (self.instant(shift.start), self.instant(shift.end));
@@ -153,7 +153,7 @@ impl Planner<'_> {
             if entries.len() > DAY_ENTRIES_MAX {
                 return fail(
                     format!("more than {DAY_ENTRIES_MAX} entries for one agent and day"),
-                    "merge adjoining entries",
+                    "merge adjacent entries",
                 );
             }
         }

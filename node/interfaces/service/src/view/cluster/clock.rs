@@ -19,7 +19,7 @@ pub fn clock(state: &State, now: TimeMs) -> api::ClusterClock {
 pub(crate) fn finding(state: &State) -> Option<Finding> {
     let jump = Some(state.meta.clock.unconfirmed_ms).filter(|ms| *ms > 0)?;
     let what = format!(
-        "cluster time is {} the last confirmed date; campaigns wait, and retention and scheduled reports ignore the jump",
+        "cluster time is {} the last confirmed date; campaigns are on hold, and retention and scheduled reports ignore the jump",
         clock_offset::describe_offset(jump.cast_signed())
     );
     let next = "check `strowger clock show`; correct the clocks, or run `strowger clock confirm` with today's date";

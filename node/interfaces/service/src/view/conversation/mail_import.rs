@@ -47,7 +47,7 @@ pub(super) fn findings(state: &State, row: &AccountRow) -> Vec<Finding> {
     let (open, import) = (state.open_conversations(&row.tenant, &row.id), progress(state, row).unwrap_or_default());
     if open >= OPEN_CONVERSATIONS {
         let what = format!(
-            "{account} has reached the limit of {OPEN_CONVERSATIONS} open conversations, and starts no new ones"
+            "{account} has reached the limit of {OPEN_CONVERSATIONS} open conversations; no new ones are created"
         );
         let next = "add agents, or close conversations in bulk with `strowger interaction close`";
         found.push(Finding::new(code::CONVERSATION_LIMIT, account, what, next));
@@ -61,8 +61,8 @@ pub(super) fn findings(state: &State, row: &AccountRow) -> Vec<Finding> {
         found.push(Finding::new(code::MAIL_IMPORT_PAUSED, account, what, next).warning());
     }
     if import.skipped > 0 && spec.email.start_date.is_none() && !spec.email.import_history {
-        let what = format!("{account} has left old unread e-mails in the mailbox: {}", import.skipped);
-        let next = "set `start_date` to queue them or to confirm this, or set `import_history`";
+        let what = format!("{account} has skipped old unread e-mails in the mailbox: {}", import.skipped);
+        let next = "set `start_date` to queue them or to confirm skipping them, or set `import_history`";
         found.push(Finding::new(code::MAIL_SKIPPED, account, what, next).warning());
     }
     found

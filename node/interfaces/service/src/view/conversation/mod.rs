@@ -120,8 +120,8 @@ pub fn routing_summary(conversation: &api::Conversation) -> String {
         Some("kept") => "it is reserved for the customer's agent",
         Some("missed") => "the available agents have missed or declined it",
         Some("skills") => "no available agent has the required skills",
-        Some("nobody_at_work") if conversation.channel == "chat" => "no agent is at work with a connected inbox",
-        Some("nobody_at_work") => "no agent is at work on this channel",
+        Some("nobody_at_work") if conversation.channel == "chat" => "no agent is on duty with a connected inbox",
+        Some("nobody_at_work") => "no agent is on duty on this channel",
         _ => "all agents are busy or at capacity",
     };
     let owner = conversation.owner.as_deref().unwrap_or("nobody");
@@ -162,7 +162,7 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
         let is_removed = row.id.medium() != Medium::Fax && state.account_spec(&row.tenant, &row.id).is_none();
         if is_removed && (row.outbox > 0 || open > 0) {
             let what = format!(
-                "{account} was removed with work left (open conversations: {open}, unsent messages: {})",
+                "{account} was removed with pending work (open conversations: {open}, unsent messages: {})",
                 row.outbox
             );
             found.push(

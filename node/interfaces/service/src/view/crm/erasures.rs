@@ -112,7 +112,7 @@ fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
             let has_alarm = node.alarms.iter().any(|alarm| alarm.code == code::REPORTING_POSTGRES);
             node.host.awaits_postgres || has_alarm && (row.index == 0 || node.host.wiped < row.index)
         });
-    let what = "PostgreSQL is unreachable or behind, and may still hold the person: see `strowger reporting status`";
+    let what = "PostgreSQL is unreachable or behind, and may still hold the person's data: see `strowger reporting status`";
     is_behind.then(|| what.to_owned())
 }
 
@@ -126,7 +126,7 @@ fn manual_action(action: ManualAction) -> &'static str {
             "other clients' rows were not covered: check each number and address with --unlinked"
         }
         ManualAction::ThirdParty => {
-            "an address counted as a third party's: if it is this person's, erase it with --email"
+            "an address was treated as a third party's: if it is this person's, erase it with --email"
         }
         ManualAction::CrmSync => "a CRM sync re-imports the customer unless you delete them at the source",
         ManualAction::ExternalCrm => "an external CRM retains its own data",

@@ -294,7 +294,7 @@ fn unreachable_trunk_finding(state: &State, key: &(TenantId, TrunkName), spec: &
     let details =
         down.iter().map(|(uri, destination)| format!("{uri} {}", strowger_api::reword(&destination.down_reason())));
     let details = details.collect::<Vec<_>>().join(", ");
-    let (name, next) = (&key.1, "check the connection and the carrier; until it recovers, calls try it last");
+    let (name, next) = (&key.1, "check the connection and the carrier; until it recovers, the trunk is tried last");
     let is_all_down = down.len() == spec.destinations.len();
     let finding = if is_all_down {
         let what = format!("trunk {name} is down: {details}");

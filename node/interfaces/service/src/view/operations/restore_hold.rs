@@ -16,7 +16,7 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
             let row = state.campaigns.get(&(tenant.clone(), name.clone()));
             (
                 row.map_or(0, |row| row.counts.remaining()),
-                "remove the tasks done since the backup: `task list`, `task remove`",
+                "remove the tasks completed since the backup: `task list`, `task remove`",
             )
         }
         HeldWork::Account(tenant, id) => {
@@ -24,10 +24,10 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
             (row.map_or(0, |row| row.outbox), "repeat any missing erasures, and see `interaction problems`")
         }
         HeldWork::Callbacks => {
-            (state.held_callbacks().len() as u64, "cancel those already made: `callback list`, `callback cancel`")
+            (state.held_callbacks().len() as u64, "cancel completed callbacks: `callback list`, `callback cancel`")
         }
         HeldWork::Notifications => {
-            (state.held_mail() as u64, "discard if voicemail, faxes and reports were e-mailed until the restore")
+            (state.held_mail() as u64, "discard if voicemail, faxes and reports were already e-mailed before the restore")
         }
     };
     api::RestoreHold {

@@ -156,7 +156,7 @@ pub(super) fn canary_note(marks: &[CanaryMark]) -> String {
         let (name, script) = (&mark.name, &mark.script);
         match (mark.run, mark.is_candidate) {
             (None, _) => {
-                format!(" Canary {name} was rolled back, so the call got the baseline, {script}.")
+                format!(" Canary {name} was rolled back, so the call used the baseline, {script}.")
             }
             (_, true) => format!(" Canary {name} routed the call to the candidate, {script}."),
             (_, false) => format!(" Canary {name} kept the call on the baseline, {script}."),

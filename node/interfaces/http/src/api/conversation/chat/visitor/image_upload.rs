@@ -36,7 +36,7 @@ impl Visitor {
         let limit = client.pictures_per_chat()?;
         if sent.len() >= limit {
             return Err(refused(
-                &format!("the limit of {limit} pictures per chat is reached"),
+                &format!("the limit of {limit} images per chat has been reached"),
                 "ask the agent for another way to send it",
             ));
         }
@@ -48,7 +48,7 @@ impl Visitor {
                 (media_type, media_type.trim_start_matches("image/"))
             }
             _ => {
-                return Err(refused("the file is not a supported picture", "send a PNG, JPEG, GIF or WebP file"));
+                return Err(refused("unsupported image format", "send a PNG, JPEG, GIF or WebP file"));
             }
         };
         // A slow upload must not start a new chat after a close or an erasure.
@@ -82,10 +82,10 @@ fn picture_ids(rows: &dyn RowsRead, conversation: InteractionId) -> Vec<String> 
 async fn read_body(body: Body) -> Result<Bytes, ApiError> {
     let what = match timeout(limits::CHAT_UPLOAD_TIMEOUT, to_bytes(body, limits::CHAT_PICTURE_BYTES)).await {
         Ok(Ok(bytes)) => return Ok(bytes),
-        Ok(Err(_)) => format!("the picture is incomplete or larger than {} MiB", limits::CHAT_PICTURE_BYTES >> 20),
+        Ok(Err(_)) => format!("the image is incomplete or larger than {} MiB", limits::CHAT_PICTURE_BYTES >> 20),
         Err(_) => "the upload timed out".to_owned(),
     };
-    Err(refused(&what, "send a smaller picture"))
+    Err(refused(&what, "send a smaller image"))
 }
 
 /// Derives the extension from the content, so that an agent's download can only open as an image.
