@@ -29,7 +29,7 @@ pub const ADMISSION_CONFIRM_WAIT: Duration = Duration::from_secs(2);
 /// How long a rejection is retransmitted until its ACK (RFC 3261, timer H).
 pub const REJECTION_ACK_TIMEOUT: Duration = Duration::from_secs(32);
 
-/// The delay before a proposer is told that its command is quarantined, so that retry loops cannot flood the log. It
+/// The delay before the quarantine error is returned to a proposer, so that retry loops cannot flood the log. It
 /// equals [`ARRIVAL_TIMEOUT`] because, if only the leader panicked, the new call exists on the other nodes, and its
 /// caller must not be rejected sooner than on a timeout.
 pub const QUARANTINE_DELAY: Duration = ARRIVAL_TIMEOUT;

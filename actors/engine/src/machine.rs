@@ -689,10 +689,10 @@ impl Engine {
 
     fn fire_deadline(&mut self, deadline: Deadline) {
         match deadline {
-            Deadline::Call(call) => self.call_due(call),
-            Deadline::Agent(tenant, agent) => self.agent_due(&(tenant, agent)),
+            Deadline::Call(call) => self.on_call_deadline(call),
+            Deadline::Agent(tenant, agent) => self.on_agent_deadline(&(tenant, agent)),
             Deadline::Registration(tenant, extension) => {
-                self.registration_due(&(tenant, extension));
+                self.on_registration_deadline(&(tenant, extension));
             }
             Deadline::ImportUndo(tenant, run) => self.state.batch.undos.push((tenant, run)),
             Deadline::Voicemail(message) => self.finish_silence_check(message, false),
@@ -702,8 +702,8 @@ impl Engine {
             Deadline::ConversationRouting => self.mark_channel_pools_dirty(),
             Deadline::ConversationRetention => self.state.batch.conversations.prune = true,
             Deadline::EmailIndex(tenant) => self.state.batch.conversations.backfill.extend([tenant]),
-            Deadline::Wait(call) => self.wait_due(call),
-            Deadline::Clearing(call) => self.clearing_due(call),
+            Deadline::Wait(call) => self.on_wait_deadline(call),
+            Deadline::Clearing(call) => self.on_clearing_deadline(call),
             // The flush that prunes expired rows schedules the next sweep.
             Deadline::LeadLists => self.state.batch.tasks.sweeps_lists = true,
             Deadline::Events => {
@@ -712,26 +712,26 @@ impl Engine {
                 self.state.batch.conversations.prune = true;
                 self.expire_in_memory();
             }
-            Deadline::OrphanedLeg(leg) => self.orphaned_leg_due(leg),
+            Deadline::OrphanedLeg(leg) => self.on_orphaned_leg_deadline(leg),
             Deadline::SavedPosition(tenant, queue, number) => {
-                self.saved_position_due((tenant, queue, number));
+                self.on_saved_position_deadline((tenant, queue, number));
             }
-            Deadline::Callback(id) => self.callback_due(id),
-            Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
+            Deadline::Callback(id) => self.on_callback_deadline(id),
+            Deadline::Usage(tenant, extension) => self.on_usage_deadline(&(tenant, extension)),
             // These are evaluated on every command.
             Deadline::Hours(..) | Deadline::Failback | Deadline::RedateSweep => {}
-            Deadline::Token(id) => self.token_due(id),
+            Deadline::Token(id) => self.on_token_deadline(id),
             Deadline::Subscription(tenant, by, tag) => {
-                self.subscription_due((tenant, by, tag));
+                self.on_subscription_deadline((tenant, by, tag));
             }
-            Deadline::BilledMinute(leg) => self.minute_due(leg),
-            Deadline::DurationWarning(call, leg) => self.duration_warning_due(call, leg),
-            Deadline::Duration(call, leg) => self.duration_due(call, leg),
+            Deadline::BilledMinute(leg) => self.on_minute_deadline(leg),
+            Deadline::DurationWarning(call, leg) => self.on_duration_warning_deadline(call, leg),
+            Deadline::Duration(call, leg) => self.on_duration_deadline(call, leg),
             Deadline::Fax => self.state.batch.fax_due = true,
             Deadline::Outage(id) => {
                 self.end_outage(&id);
             }
-            Deadline::Ban(source, account) => self.ban_due(&(source, account)),
+            Deadline::Ban(source, account) => self.on_ban_deadline(&(source, account)),
             // Cases are stored on disk, so they are read at the end of the command.
             Deadline::Case(tenant, kind) => {
                 self.state.batch.cases.due.insert((tenant, kind));

@@ -3,8 +3,8 @@
 //! Digits are collected here and committed as a whole. After a failover in the middle of a number, it has to be dialled
 //! again.
 //!
-//! Digits that are not a feature code are relayed to the other party. The media layer is told where each digit goes, to
-//! the PBX or to the other party, as soon as that is known.
+//! Digits that are not a feature code are relayed to the other party. Each digit's destination, the PBX or the other
+//! party, is passed to the media layer as soon as it is known.
 
 use ractor::ActorRef;
 use strowger_model::call::stage::InCallDtmfMode;

@@ -270,7 +270,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(crate) fn agent_due(&mut self, key: &TenantKey<AgentId>) {
+    pub(crate) fn on_agent_deadline(&mut self, key: &TenantKey<AgentId>) {
         let now = self.state.meta.now;
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;

@@ -212,7 +212,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn callback_due(&mut self, id: CallId) {
+    pub(crate) fn on_callback_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let is_live = |id: CallId| self.state.calls.get(&id).is_some_and(|call| !call.is_over());
         let repeat_call = self.state.callbacks.get(&id).and_then(|row| row.repeat_call);

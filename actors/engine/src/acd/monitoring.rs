@@ -366,7 +366,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn monitors_due(&mut self, id: CallId) {
+    pub(crate) fn on_monitor_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let is_timed_out = |leg: &LegRow| {
             let until = leg.started_at.plus(limits::MONITOR_RING_MS);

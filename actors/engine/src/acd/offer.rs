@@ -334,7 +334,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn offers_due(&mut self, id: CallId) {
+    pub(crate) fn on_offer_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id).cloned() else {
             return;

@@ -62,7 +62,7 @@ impl Engine {
         Some((row.order, row.since))
     }
 
-    pub(crate) fn saved_position_due(&mut self, key: SavedPositionKey) {
+    pub(crate) fn on_saved_position_deadline(&mut self, key: SavedPositionKey) {
         let is_expired = |row: &SavedPositionRow| row.until <= self.state.meta.now;
         if self.state.saved_positions.get(&key).is_some_and(is_expired) {
             self.state.saved_positions.remove(&key);

@@ -98,7 +98,7 @@ impl Engine {
         if fault == SessionFault::Hangup && task.is_none() {
             return None;
         }
-        let was_refunded = self.auto_dial_of(id).is_some_and(|dial| dial.refunds.rung > 0);
+        let was_refunded = self.auto_dial_of(id).is_some_and(|dial| dial.refunds.after_ringing > 0);
         let row = self.breaker_mut(key);
         // If an otherwise healthy bot fails the same task again, the failure is charged to the task.
         let is_charged =
@@ -106,7 +106,7 @@ impl Engine {
         row.add_failure(FailedItem {
             item: id.0,
             leg,
-            certain: 0,
+            provider_faults: 0,
             is_suspect: false,
             is_late: fault == SessionFault::Aborted,
             charged: task.filter(|_| is_charged).map(|task| (task, id)),

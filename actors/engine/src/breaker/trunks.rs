@@ -214,7 +214,7 @@ impl Engine {
         row.add_failure(FailedItem {
             item: failure.dial.item,
             leg: failure.leg,
-            certain: usize::from(!is_ambiguous && !is_suspect),
+            provider_faults: usize::from(!is_ambiguous && !is_suspect),
             is_suspect,
             is_late: failure.dial.progress.ringing_at.is_some(),
             charged: failure.task.filter(|_| is_ambiguous).map(|task| (task, failure.call)),

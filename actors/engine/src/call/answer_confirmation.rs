@@ -41,7 +41,7 @@ impl Engine {
         Some(())
     }
 
-    pub(crate) fn confirmations_due(&mut self, id: CallId) {
+    pub(crate) fn on_confirmation_deadline(&mut self, id: CallId) {
         let is_due = |at| self.state.meta.now.since(at) >= limits::CONFIRM_ANSWER_MS;
         let legs = self.state.calls.legs(id);
         let due: Vec<LegId> = legs

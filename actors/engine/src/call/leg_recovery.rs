@@ -42,7 +42,7 @@ impl Engine {
         Some(())
     }
 
-    pub(super) fn leg_recoveries_due(&mut self, id: CallId) {
+    pub(super) fn on_leg_recovery_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let legs = self.state.calls.legs(id);
         let due = legs.filter(|leg| leg.is_recovering() && leg.recovery_until <= Some(now));

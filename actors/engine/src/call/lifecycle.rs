@@ -443,13 +443,13 @@ impl Engine {
         call.leg(leg).map(|_| call.stage.clone())
     }
 
-    pub(crate) fn call_due(&mut self, id: CallId) {
+    pub(crate) fn on_call_deadline(&mut self, id: CallId) {
         // These timers share one kind of deadline, so each handler checks whether its own is due.
-        self.screen_pop_due(id);
-        self.transferors_due(id);
-        self.monitors_due(id);
-        self.leg_recoveries_due(id);
-        self.confirmations_due(id);
+        self.on_screen_pop_deadline(id);
+        self.on_transferor_deadline(id);
+        self.on_monitor_deadline(id);
+        self.on_leg_recovery_deadline(id);
+        self.on_confirmation_deadline(id);
         self.confirm_ringing(id);
         self.confirm_bot_session(id);
         self.dial_paced(id);
@@ -457,7 +457,7 @@ impl Engine {
         let snapshot = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
         if let Some((stage, record_phase)) = snapshot {
             handler(&stage).on_deadline(self, id);
-            self.voice_capture_due(id, record_phase);
+            self.on_voice_capture_deadline(id, record_phase);
         }
     }
 }

@@ -28,7 +28,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn duration_warning_due(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn on_duration_warning_deadline(&mut self, id: CallId, leg: LegId) {
         // The leg may have moved to another call since the deadline was set.
         let (id, now) = (self.joined_call(leg).unwrap_or(id), self.state.meta.now);
         let Some((warn_at, _)) = self.enforced_duration(id, leg) else {
@@ -44,7 +44,7 @@ impl Engine {
         self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Duration(id, leg));
     }
 
-    pub(crate) fn duration_due(&mut self, id: CallId, leg: LegId) {
+    pub(crate) fn on_duration_deadline(&mut self, id: CallId, leg: LegId) {
         self.end_last_minute_tone(id, leg);
         let id = self.joined_call(leg).unwrap_or(id);
         let Some(((_, end_at), call)) = self.enforced_duration(id, leg).zip(self.state.calls.get(&id)) else {

@@ -122,10 +122,10 @@ impl Engine {
             return;
         };
         let shift = TimeShift { by_ms: -sweep.by_ms.cast_signed(), after: now };
-        let table = if sweep.is_at_cases { Table::Case } else { Table::Task };
+        let table = if sweep.are_tasks_done { Table::Case } else { Table::Task };
         let mut page = rows.scan(table, &[], Some(&sweep.after), limits::RECORDS_PRUNED_PER_TICK);
         for (_, row) in &page {
-            if sweep.is_at_cases {
+            if sweep.are_tasks_done {
                 self.redate_case(rows, row, shift);
             } else {
                 self.redate_task(rows, row, shift);
@@ -133,8 +133,8 @@ impl Engine {
         }
         match page.pop() {
             Some((last, _)) => sweep.after = last,
-            None if sweep.is_at_cases => return,
-            None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
+            None if sweep.are_tasks_done => return,
+            None => (sweep.are_tasks_done, sweep.after) = (true, Vec::new()),
         }
         sweep.next_at = now.plus(limits::RECORDS_PRUNE_BATCH_DELAY_MS);
         self.state.set_deadline(sweep.next_at, Deadline::RedateSweep);
@@ -274,7 +274,7 @@ impl Engine {
             row.checked_to = now;
         }
         self.state.meta.clock.sweep =
-            Some(RedateSweep { by_ms, is_at_cases: false, after: Vec::new(), next_at: TimeMs(0) });
+            Some(RedateSweep { by_ms, are_tasks_done: false, after: Vec::new(), next_at: TimeMs(0) });
     }
 }
 

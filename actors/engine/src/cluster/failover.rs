@@ -274,7 +274,7 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn orphaned_leg_due(&mut self, leg: LegId) {
+    pub(crate) fn on_orphaned_leg_deadline(&mut self, leg: LegId) {
         if let Some((trunk, call)) = self.drop_orphaned_leg(leg) {
             self.warn_unconfirmed_release(&trunk, leg, call);
         }

@@ -283,7 +283,7 @@ impl Engine {
         self.update_message(rows, &row, message, |message| {
             (message.status, message.due, message.error) = (status, due, error);
             message.attempts = message.attempts.saturating_sub(u32::from(is_released));
-            message.settle_parts(parts);
+            message.record_part_ids(parts);
         });
         if status == MessageStatus::Queued && !is_released && self.has_level(3) {
             self.defer_task_delivery(rows, &row, id);

@@ -80,7 +80,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn screen_pop_due(&mut self, id: CallId) {
+    pub(crate) fn on_screen_pop_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let screen_pop = self.state.calls.get(&id).and_then(|call| call.screen_pop.as_ref());
         let until = screen_pop.and_then(|screen_pop| screen_pop.until);

@@ -198,10 +198,10 @@ impl Engine {
     }
 
     fn refund_fax(&mut self, rows: &mut dyn Rows, mut fax: Fax, refund: Refund) {
-        let Refunds { first, count, strikes, rung, .. } = refund.refunds;
+        let Refunds { first, count, strikes, after_ringing, .. } = refund.refunds;
         let line = self.fax_line(&fax.0.tenant, fax.0.account.name());
         let retry_ms = line.map_or(limits::LOST_REDIAL_MS, |line| line.retry_ms);
-        let text = format!("{} {count} {strikes} {rung}", first.map_or(0, |call| call.0));
+        let text = format!("{} {count} {strikes} {after_ringing}", first.map_or(0, |call| call.0));
         fax.1.content.headers.insert(header::REFUNDS.to_owned(), text);
         fax.1.attempts = fax.1.attempts.saturating_sub(1);
         self.set_fax_status(
@@ -264,7 +264,7 @@ fn dial_target(message: &Message) -> DialTarget<'_> {
             first: first.filter(|id| *id > 0).map(CallId),
             count: next(),
             strikes: next(),
-            rung: next(),
+            after_ringing: next(),
             known_status: None,
         },
     }

@@ -64,7 +64,7 @@ impl Engine {
         }
         let index = self.state.meta.index;
         self.state.meta.restore_hold = RestoreHold { at, index, work, paused };
-        // A callback in `RetryWait` is not offered by its queue, and `callback_due` does not wake a held one.
+        // A callback in `RetryWait` is not offered by its queue, and `on_callback_deadline` does not wake a held one.
         let until = self.state.meta.now;
         for row in self.state.callbacks.iter_mut_if(|row| row.state == CallbackState::Waiting) {
             row.state = CallbackState::RetryWait { until };
@@ -87,7 +87,7 @@ impl Engine {
                     self.campaign_event("campaign.resumed", tenant, name, []);
                 }
             }
-            HeldWork::Callbacks => callbacks.into_iter().for_each(|id| self.callback_due(id)),
+            HeldWork::Callbacks => callbacks.into_iter().for_each(|id| self.on_callback_deadline(id)),
             HeldWork::Account(..) | HeldWork::Notifications => {}
         }
     }

@@ -100,7 +100,7 @@ impl Engine {
             first: Some(call),
             count: 1,
             strikes: 0,
-            rung: before.refunds.rung,
+            after_ringing: before.refunds.after_ringing,
             known_status: open.run_status,
         };
         let refund_for = |dispute: Dispute| {

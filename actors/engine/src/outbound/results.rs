@@ -87,7 +87,7 @@ impl Engine {
             let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
             task.disputed = dial.filter(|_| confirmed_invalid.is_none()).and_then(|dial| dial.dispute(cdr.call));
             task.refunds = Refunds {
-                rung: task.disputed.map_or(0, |_| task.refunds.rung),
+                after_ringing: task.disputed.map_or(0, |_| task.refunds.after_ringing),
                 known_status: dial.and_then(|dial| dial.progress.status),
                 ..Refunds::default()
             };

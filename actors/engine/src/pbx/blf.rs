@@ -103,7 +103,7 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn subscription_due(&mut self, key: SubscriptionKey) {
+    pub(crate) fn on_subscription_deadline(&mut self, key: SubscriptionKey) {
         match self.state.subscriptions.get(&key).map(|row| row.until) {
             Some(until) if until > self.state.meta.now => {
                 let (tenant, subscriber, tag) = key;

@@ -77,7 +77,7 @@ impl Engine {
         Some(())
     }
 
-    pub(crate) fn follow_me_due(&mut self, id: CallId) -> Option<()> {
+    pub(crate) fn on_follow_me_deadline(&mut self, id: CallId) -> Option<()> {
         let ringing = self.state.calls.get(&id)?.ringing()?;
         let window = ringing.follow_me.as_ref()?.dial_at?..ringing.until;
         window.contains(&self.state.meta.now).then(|| self.ring_delayed_follow_me(id))?

@@ -168,7 +168,7 @@ impl Engine {
         hosts(first).iter().any(|host| others.contains(host))
     }
 
-    pub(crate) fn registration_due(&mut self, key: &TenantKey<Extension>) {
+    pub(crate) fn on_registration_deadline(&mut self, key: &TenantKey<Extension>) {
         let Some(mut row) = self.state.registrations.get(key).cloned() else {
             return;
         };

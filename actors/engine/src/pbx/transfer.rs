@@ -129,7 +129,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn transferors_due(&mut self, id: CallId) {
+    pub(crate) fn on_transferor_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
         let transfers = call.into_iter().flat_map(|call| &call.transfers);

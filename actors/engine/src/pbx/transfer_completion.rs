@@ -18,7 +18,7 @@ use crate::Engine;
 
 impl Engine {
     /// Handles a deadline of a bridged call: requeues a caller who has been on hold for too long.
-    pub(crate) fn hold_due(&mut self, id: CallId) {
+    pub(crate) fn on_hold_deadline(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
             return;

@@ -120,7 +120,7 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn token_due(&mut self, token: TokenId) {
+    pub(crate) fn on_token_deadline(&mut self, token: TokenId) {
         let now = self.state.meta.now;
         if self.state.tokens.get(&token).is_none_or(|row| row.is_valid(now)) {
             return;

@@ -238,7 +238,7 @@ impl Engine {
     /// Expires a ban, unless it has been replaced by a later one. A password-spraying ban is downgraded to throttling
     /// rather than lifted, because it may have replaced a throttle, and the source must not escape that by guessing
     /// passwords.
-    pub(crate) fn ban_due(&mut self, key: &BanKey) {
+    pub(crate) fn on_ban_deadline(&mut self, key: &BanKey) {
         let row = self.state.bans.get(key);
         let Some(row) = row.filter(|row| row.until <= self.state.meta.now).cloned() else {
             return;

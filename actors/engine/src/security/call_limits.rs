@@ -89,7 +89,7 @@ impl Engine {
     }
 
     /// Clears an extension's usage anomaly once it has expired.
-    pub(crate) fn usage_due(&mut self, key: &TenantKey<Extension>) {
+    pub(crate) fn on_usage_deadline(&mut self, key: &TenantKey<Extension>) {
         let now = self.state.meta.now;
         let Some(row) = self.state.usage.get(key) else {
             return;

@@ -223,7 +223,7 @@ impl Engine {
         self.close_bill(leg, self.state.meta.now);
     }
 
-    pub(crate) fn minute_due(&mut self, leg: LegId) {
+    pub(crate) fn on_minute_deadline(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         let Some(bill) = self.state.bills.get(&leg).cloned() else {
             return;
@@ -232,7 +232,7 @@ impl Engine {
             return;
         };
         if bill.is_last {
-            return self.last_minute_due(&bill, until);
+            return self.on_last_minute_deadline(&bill, until);
         }
         if renewal_at(until) > now {
             return self.state.set_deadline(renewal_at(until), Deadline::BilledMinute(leg));
@@ -279,7 +279,7 @@ impl Engine {
     }
 
     /// Handles the end of the warning tone or of the last minute.
-    fn last_minute_due(&mut self, bill: &BillRow, until: TimeMs) {
+    fn on_last_minute_deadline(&mut self, bill: &BillRow, until: TimeMs) {
         let ends_at = until.before(limits::LAST_MINUTE_CUT_MS);
         let Some(call) = self.billed_call(bill) else {
             return;

@@ -67,8 +67,9 @@ pub struct Refunds {
     pub count: u32,
     /// How many of those failures were attributed to the dialled number.
     pub strikes: u32,
-    /// Calls that rang the callee.
-    pub rung: u32,
+    /// Refunded calls that had already rung the callee.
+    #[serde(rename = "rung")]
+    pub after_ringing: u32,
     /// The status of the last failure that was attributed to the number. A repeat of it does not count against the
     /// trunk.
     pub known_status: Option<u16>,
@@ -133,9 +134,9 @@ impl fmt::Display for DialHold {
 impl Refunds {
     /// A refund for a call that may have rung the callee, unless the item has had too many.
     pub fn refund_after_ringing(self, reason: String) -> Option<Refund> {
-        let rung = self.rung + 1;
-        (rung <= limits::REFUNDS_AFTER_RINGING_MAX).then_some(Refund {
-            refunds: Self { rung, ..self },
+        let after_ringing = self.after_ringing + 1;
+        (after_ringing <= limits::REFUNDS_AFTER_RINGING_MAX).then_some(Refund {
+            refunds: Self { after_ringing, ..self },
             delay_ms: None,
             reason,
             has_rung: true,

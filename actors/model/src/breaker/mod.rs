@@ -88,8 +88,9 @@ pub struct FailedItem {
     pub item: u64,
     /// Its last leg.
     pub leg: LegId,
-    /// Its failures that are certainly the provider's fault.
-    pub certain: usize,
+    /// How many of its failures were definitely caused by the provider.
+    #[serde(rename = "certain")]
+    pub provider_faults: usize,
     /// It also failed before the provider accepted another call.
     pub is_suspect: bool,
     /// It failed after a 180, or after the bot's first response.
@@ -125,7 +126,7 @@ impl BreakerRow {
 
     pub fn add_failure(&mut self, mut failed: FailedItem) {
         if let Some(index) = self.streak.iter().position(|item| item.item == failed.item) {
-            failed.certain += self.streak.remove(index).certain;
+            failed.provider_faults += self.streak.remove(index).provider_faults;
         }
         if self.streak.len() >= limits::BREAKER_STREAK {
             self.streak.remove(0);
@@ -148,7 +149,7 @@ impl BreakerRow {
     pub fn tripping_legs(&self) -> Option<(LegId, LegId)> {
         let mut failures = 0;
         let first = self.streak.iter().rfind(|item| {
-            failures += item.certain.max(1);
+            failures += item.provider_faults.max(1);
             failures >= limits::BREAKER_FAILURES
         })?;
         Some((first.leg, self.streak.last()?.leg))

@@ -59,8 +59,8 @@ pub struct ClockReversal {
 pub struct RedateSweep {
     /// The size of the correction.
     pub by_ms: u64,
-    /// The tasks are done.
-    pub is_at_cases: bool,
+    #[serde(rename = "is_at_cases")]
+    pub are_tasks_done: bool,
     /// The last key examined.
     #[serde(with = "crate::encoding::bytes")]
     pub after: Vec<u8>,

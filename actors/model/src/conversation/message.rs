@@ -257,7 +257,7 @@ pub struct Message {
 
 impl Message {
     /// Stores the ids that an attempt returned. Parts that were accepted earlier keep their receipts.
-    pub fn settle_parts(&mut self, ids: Vec<String>) {
+    pub fn record_part_ids(&mut self, ids: Vec<String>) {
         self.parts.retain(|id, _| self.accepted.contains(id));
         if self.status == MessageStatus::Sent {
             self.parts.retain(|id, _| ids.contains(id));

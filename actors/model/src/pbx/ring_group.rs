@@ -10,7 +10,8 @@ use crate::ids::GroupName;
 pub struct GroupRing {
     pub name: GroupName,
     /// Members rung so far.
-    pub rung: usize,
+    #[serde(rename = "rung")]
+    pub members_tried: usize,
     /// Consecutive ring groups that the call has entered.
     pub groups: usize,
     /// Set if the call was forwarded to the group.

@@ -46,7 +46,7 @@ impl StageHandler for Waiting {
     /// Handles offer timeouts, expiry of agent skips and reservations, skill relaxation, and silent guest polls.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
-        engine.offers_due(call);
+        engine.on_offer_deadline(call);
         if let Some(queue_entry) = engine.queue_entry_mut(call) {
             queue_entry.reserved_until = queue_entry.reserved_until.filter(|until| *until > now);
             queue_entry.route_until.take_if(|until| *until <= now);
@@ -105,7 +105,7 @@ impl Engine {
         queue_entry.is_some_and(|queue_entry| queue_entry.offer_to(agent).is_some())
     }
 
-    pub(crate) fn wait_due(&mut self, id: CallId) {
+    pub(crate) fn on_wait_deadline(&mut self, id: CallId) {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;
         };

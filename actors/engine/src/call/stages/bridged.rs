@@ -26,7 +26,7 @@ impl StageHandler for Bridged {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        engine.hold_due(call);
+        engine.on_hold_deadline(call);
     }
 }
 

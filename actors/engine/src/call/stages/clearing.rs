@@ -94,7 +94,7 @@ impl Engine {
     }
 
     /// Closes a call whose owner has not cleared its legs in time.
-    pub(crate) fn clearing_due(&mut self, id: CallId) {
+    pub(crate) fn on_clearing_deadline(&mut self, id: CallId) {
         let clearing_call = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
         if let Some(clearing_call) = clearing_call.map(|call| call.ending) {
             self.warn_unreleased_channels(id);

@@ -36,7 +36,7 @@ impl StageHandler for Ringing {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
-        engine.follow_me_due(call);
+        engine.on_follow_me_deadline(call);
         if engine.forward_unanswered(call) || self.until > engine.state.meta.now {
             return;
         }

@@ -399,7 +399,7 @@ impl Engine {
         name: GroupName,
         forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
-        let group = GroupRing { name, rung: 0, groups: 1, forwarded: forwarded.cloned() };
+        let group = GroupRing { name, members_tried: 0, groups: 1, forwarded: forwarded.cloned() };
         self.ring_members(id, group)
     }
 
@@ -413,11 +413,11 @@ impl Engine {
         };
         let mut batch: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
         let (mut is_full, mut rings_external) = (false, false);
-        for member in spec.ring_order().into_iter().skip(group.rung) {
+        for member in spec.ring_order().into_iter().skip(group.members_tried) {
             if is_full {
                 break;
             }
-            group.rung += 1;
+            group.members_tried += 1;
             let key = match member {
                 GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
                 GroupMember::External(to) => {
@@ -462,7 +462,7 @@ impl Engine {
             }
             Some(Target::Group(next)) => {
                 let next =
-                    GroupRing { name: next.clone(), rung: 0, groups: group.groups + 1, forwarded: forwarded.cloned() };
+                    GroupRing { name: next.clone(), members_tried: 0, groups: group.groups + 1, forwarded: forwarded.cloned() };
                 self.ring_members(id, next)
             }
             Some(Target::Queue(queue)) => {

@@ -141,7 +141,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn voice_capture_due(&mut self, id: CallId, capture: Option<VoiceCapture>) {
+    pub(crate) fn on_voice_capture_deadline(&mut self, id: CallId, capture: Option<VoiceCapture>) {
         let due = capture.filter(|capture| capture.until <= self.state.meta.now);
         let call = self.state.calls.get(&id);
         let prompt = call.and_then(|call| Some((call.caller()?.id, call.prompts)));

@@ -41,7 +41,7 @@ impl Reader {
     }
 
     /// Refuses another client's mailbox as the target of a forward.
-    pub fn permit_mailbox(&self, name: &MailboxName) -> Result<(), ApiError> {
+    pub fn check_forward_target(&self, name: &MailboxName) -> Result<(), ApiError> {
         let site = self.site()?;
         let clients = match site.mailboxes.all.get(name).map(|spec| &spec.owner) {
             None => Vec::new(),

@@ -54,7 +54,7 @@ fn target_status(state: &State, phone: &(TenantId, Extension), target: &LegTarge
     let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
         return PhoneConnection::Unchanged;
     };
-    let old = binding_at(state, phone, target);
+    let old = find_binding(state, phone, target);
     if let Some(same) = old.filter(|old| may_be_connected(state, old)) {
         // Some phones reconnect from the same port, so the leg may still refer to the old connection.
         return if same.flow == *flow {
@@ -124,7 +124,7 @@ pub fn is_extension_leg(leg: &LegRow) -> bool {
 
 /// Whether a phone is still registered at `target`, but over a connection that is known to be lost.
 fn is_disconnected(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
-    let old = binding_at(state, phone, target);
+    let old = find_binding(state, phone, target);
     old.is_some_and(|old| {
         old.flow.transport != Transport::Udp && old.expires_at > state.meta.now && !may_be_connected(state, old)
     })
@@ -142,7 +142,7 @@ pub fn current_target(state: &State, call: &CallRow, leg: LegId, target: &LegTar
 /// [`current_target`] for an extension's phone.
 fn phone_target(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> LegTarget {
     let mut current = target.clone();
-    let is_lost = binding_at(state, phone, target).is_some_and(|old| !may_be_connected(state, old));
+    let is_lost = find_binding(state, phone, target).is_some_and(|old| !may_be_connected(state, old));
     let flow = current.flow.as_mut();
     if let Some(flow) = flow.filter(|flow| flow.transport == Transport::Tcp && is_lost) {
         flow.connection = None;
@@ -184,7 +184,7 @@ pub(crate) fn of_dialog<'a>(candidates: impl Iterator<Item = &'a Binding>, dialo
 }
 
 /// The binding that matches `target`.
-fn binding_at<'a>(state: &'a State, phone: &(TenantId, Extension), target: &LegTarget) -> Option<&'a Binding> {
+fn find_binding<'a>(state: &'a State, phone: &(TenantId, Extension), target: &LegTarget) -> Option<&'a Binding> {
     let mut bindings = of_extension(state, phone).iter();
     bindings.find(|binding| binding.matches_target(target))
 }

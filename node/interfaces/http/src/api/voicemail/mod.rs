@@ -78,7 +78,7 @@ pub async fn forward(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     let to = MailboxName::from(request.to);
-    reader.permit_mailbox(&to)?;
+    reader.check_forward_target(&to)?;
     change(&reader, row, VoicemailChange::Forward(to)).await
 }
 
