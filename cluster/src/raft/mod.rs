@@ -163,7 +163,9 @@ fn command_bytes(entry: &Entry) -> usize {
 /// # Errors
 /// A message if the timings are inconsistent.
 pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String> {
-    let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).expect("configured timeouts fit in u64 milliseconds");
+    let ms = |duration: std::time::Duration| {
+        u64::try_from(duration.as_millis()).expect("configured timeouts fit in u64 milliseconds")
+    };
     let settings = openraft::Config {
         cluster_name: "strowger".to_owned(),
         election_timeout_min: ms(config.timing.election_min),

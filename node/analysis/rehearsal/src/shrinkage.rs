@@ -88,8 +88,9 @@ fn recorded_level(past: &Rehearsal<'_>) -> Result<f64, Error> {
         let what = format!("calls were answered on {}, which has no shift", day(record.at));
         return Err(Error::new(what, "add that day to --shifts, or remove its calls"));
     }
-    service_level(&RecordedCalls::count(past).total, formula(scenario))
-        .ok_or_else(|| Error::new("no recorded waits from which to estimate shrinkage", "use a CDR export or a queue_log"))
+    service_level(&RecordedCalls::count(past).total, formula(scenario)).ok_or_else(|| {
+        Error::new("no recorded waits from which to estimate shrinkage", "use a CDR export or a queue_log")
+    })
 }
 
 /// Describes the shrinkage applied.

@@ -124,7 +124,10 @@ impl Traffic {
 
     fn set_period(&mut self, date: Option<Date>, clock: &Clock) -> Result<(), Error> {
         let Some(first) = self.list.records.first().filter(|_| self.calls > 0) else {
-            return Err(Error::new(format!("no inbound calls in {} rows", self.rows), "choose a period with inbound calls"));
+            return Err(Error::new(
+                format!("no inbound calls in {} rows", self.rows),
+                "choose a period with inbound calls",
+            ));
         };
         let from = clock.local(first.at).date();
         if let Some(date) = date.filter(|date| *date != from) {
@@ -180,8 +183,11 @@ impl Traffic {
         let count =
             |predicate: fn(&Record) -> bool| self.list.records.iter().filter(|record| predicate(record)).count();
         let exponential = |ms: u64| format!("exponential with a mean of {:.0} s", ms as f64 / 1e3);
-        let talk_time =
-            if self.talk_times.is_empty() { exponential(self.talk_ms) } else { "sampled from the recorded values".to_owned() };
+        let talk_time = if self.talk_times.is_empty() {
+            exponential(self.talk_ms)
+        } else {
+            "sampled from the recorded values".to_owned()
+        };
         let beyond = if self.recorded_waits().0 > 0 { " beyond the recorded wait" } else { "" };
         let line = |name: &str, known: usize, distribution: String| match self.calls - known {
             0 => format!("{name}: from the file."),

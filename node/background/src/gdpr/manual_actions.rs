@@ -43,8 +43,9 @@ pub fn manual_actions(subject: &Subject, rows: Option<&dyn RowsRead>) -> Vec<(Ma
         actions.push((ManualAction::OtherClients, what));
     }
     for address in scope.third_parties {
-        let what =
-            format!("{address} is treated as a third-party address: if it belongs to this person, erase it with --email");
+        let what = format!(
+            "{address} is treated as a third-party address: if it belongs to this person, erase it with --email"
+        );
         actions.push((ManualAction::ThirdParty, what));
     }
     for name in site.syncs.keys() {

@@ -111,9 +111,13 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     .since(2)
     .requires("flow")
     .display_with(|spec| display::list(&spec.content.questions)),
-    CampaignKey::number("quota", "400", 1..=1_000_000, "response quota; dialling stops after this many complete responses", |spec| {
-        &mut spec.content.quota
-    })
+    CampaignKey::number(
+        "quota",
+        "400",
+        1..=1_000_000,
+        "response quota; dialling stops after this many complete responses",
+        |spec| &mut spec.content.quota,
+    )
     .since(2)
     .requires("questions"),
     CampaignKey::custom(

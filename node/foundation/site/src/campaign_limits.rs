@@ -56,7 +56,11 @@ pub(crate) fn apply_supervisor_limits(spec: &mut CampaignSpec, part: &mut Part<'
         let applicable = LIMITS.iter().filter(|limit| limit.applies(has_flow, is_text));
         let Some(limit) = applicable.clone().find(|limit| limit.key == key.value) else {
             let keys: Vec<&str> = applicable.map(|limit| limit.key).collect();
-            return Err(invalid_value(&key, "a valid limit for this campaign type", &format!("use {}", keys.join(", "))));
+            return Err(invalid_value(
+                &key,
+                "a valid limit for this campaign type",
+                &format!("use {}", keys.join(", ")),
+            ));
         };
         if limit.key == "attempts_per_week" && value > ATTEMPTS_PER_WEEK_MAX {
             return Err(invalid_value(&key, "within the allowed range", &format!("use 1 to {ATTEMPTS_PER_WEEK_MAX}")));

@@ -42,12 +42,9 @@ pub(super) const ACTION: &[ActionKey] = &[
     )
     .since(3)
     .display_with(|action| display::optional(action.on.map(CaseTrigger::as_str))),
-    ActionKey::bound(
-        "after",
-        "\"check-stock\"",
-        "instead of `on`: runs after the named action succeeds",
-        |action| bind::verbatim(&mut action.after),
-    )
+    ActionKey::bound("after", "\"check-stock\"", "instead of `on`: runs after the named action succeeds", |action| {
+        bind::verbatim(&mut action.after)
+    })
     .since(3),
     ActionKey::custom(
         "when",

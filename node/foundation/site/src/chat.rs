@@ -38,9 +38,13 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::parse_network(&text)),
     )
     .since(2),
-    AccountKey::number("connections_per_address", "50", 1..=10_000, "concurrent widget connections per IP address and node", |spec| {
-        &mut spec.chat.connections_per_address
-    })
+    AccountKey::number(
+        "connections_per_address",
+        "50",
+        1..=10_000,
+        "concurrent widget connections per IP address and node",
+        |spec| &mut spec.chat.connections_per_address,
+    )
     .since(2),
     AccountKey::number("chats_per_hour", "30", 1..=1_000_000, "new chats per IP address and node", |spec| {
         &mut spec.chat.chats_per_hour

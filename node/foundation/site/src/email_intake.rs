@@ -188,8 +188,10 @@ impl SiteReader<'_> {
         for (id, spec) in &site.accounts {
             let mut queues = spec.email.rules.iter().filter_map(|rule| rule.queue.as_ref());
             if let Some(queue) = queues.find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue)) {
-                let what =
-                    format!("a rule of {id} routes to queue {queue}, which belongs to a different client than queue {}", spec.queue);
+                let what = format!(
+                    "a rule of {id} routes to queue {queue}, which belongs to a different client than queue {}",
+                    spec.queue
+                );
                 return Err(OperatorError::new(
                     code::SITE_VALUE,
                     what,

@@ -556,7 +556,8 @@ pub(super) mod tests {
     #[test]
     fn newest_key_is_reported_with_its_location() {
         let site = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\nname = \"a\"\ndomain = \"a.invalid\"\n";
-        let newest = |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("at least one key");
+        let newest =
+            |text: &str| read("site.toml", text, &files()).expect("valid").newest_key.expect("at least one key");
         assert_eq!(newest(site).level, 1);
         let key = newest(&format!("{site}max_call_s = 600\n"));
         assert_eq!((key.name, key.level), ("max_call_s", 2));

@@ -111,7 +111,8 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
     }
     for (kind, specs) in [("bot", &site.bots), ("stream", &site.streams)] {
         let cleartext = specs.iter().filter(|(_, spec)| is_cleartext(&spec.url));
-        lines.extend(cleartext.map(|(name, _)| format!("{kind} {name} receives call audio unencrypted: use a wss URL")));
+        lines
+            .extend(cleartext.map(|(name, _)| format!("{kind} {name} receives call audio unencrypted: use a wss URL")));
     }
     lines
 }

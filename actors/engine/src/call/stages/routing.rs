@@ -461,8 +461,12 @@ impl Engine {
                 Some((Disposition::Failed, Cause::CONGESTION))
             }
             Some(Target::Group(next)) => {
-                let next =
-                    GroupRing { name: next.clone(), members_tried: 0, groups: group.groups + 1, forwarded: forwarded.cloned() };
+                let next = GroupRing {
+                    name: next.clone(),
+                    members_tried: 0,
+                    groups: group.groups + 1,
+                    forwarded: forwarded.cloned(),
+                };
                 self.ring_members(id, next)
             }
             Some(Target::Queue(queue)) => {

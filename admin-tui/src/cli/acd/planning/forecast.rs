@@ -189,8 +189,8 @@ pub(in crate::cli) fn run(
 }
 
 fn parse_date(text: &str) -> Result<Date, Failure> {
-    let time =
-        local_time::parse(text.trim(), None).map_err(|error| Failure::usage(error.what, "use a date such as 2026-03-02"))?;
+    let time = local_time::parse(text.trim(), None)
+        .map_err(|error| Failure::usage(error.what, "use a date such as 2026-03-02"))?;
     Ok(time.date())
 }
 

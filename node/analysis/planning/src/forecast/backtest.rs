@@ -160,8 +160,7 @@ pub fn run(series: &Series, holidays: &Holidays, before: Date, days: Option<u16>
         }
     }
     if rows.is_empty() {
-        let next =
-            format!("it needs {TRAINING_DAYS} days of calls for training, and {horizon} more for validation");
+        let next = format!("it needs {TRAINING_DAYS} days of calls for training, and {horizon} more for validation");
         return Err(Error::new(format!("too little history for a backtest: {span} days"), next));
     }
     rows.push(scored.into_iter().sum::<Errors>().row("total".to_owned()));

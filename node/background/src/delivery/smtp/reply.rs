@@ -51,7 +51,9 @@ impl Refusal {
         match (self.code, self.phase) {
             (Some(code), _) => Failure::new(self.scope(code), text),
             // The server may have accepted the message without confirming it (RFC 1047).
-            (None, Phase::EndOfData) => Failure::unknown_outcome(format!("the SMTP server did not confirm the message: {text}")),
+            (None, Phase::EndOfData) => {
+                Failure::unknown_outcome(format!("the SMTP server did not confirm the message: {text}"))
+            }
             (None, Phase::Mail) => Failure::provider(text),
             (None, Phase::Rcpt | Phase::Data) => Failure::unclassified(text),
         }

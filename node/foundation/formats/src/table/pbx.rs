@@ -311,7 +311,8 @@ impl User {
             if notifies && self.email.is_none() && is_email(address) {
                 self.email = Some(address.to_owned());
             } else {
-                let reason = if notifies { "a voicemail box accepts only one valid address" } else { "notification is off" };
+                let reason =
+                    if notifies { "a voicemail box accepts only one valid address" } else { "notification is off" };
                 self.notes.push(format!("e-mail address \"{}\" ignored: {reason}", cell::excerpt(address)));
             }
         }

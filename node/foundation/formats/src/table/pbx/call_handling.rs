@@ -103,8 +103,10 @@ impl User {
             value(field).map(parse).transpose()
         };
         if let Some(strategy) = value("findmefollow_strategy").filter(|text| !fold(text).starts_with("ringall")) {
-            self.notes
-                .push(format!("Follow Me strategy \"{}\" ignored: all numbers ring simultaneously", cell::excerpt(strategy)));
+            self.notes.push(format!(
+                "Follow Me strategy \"{}\" ignored: all numbers ring simultaneously",
+                cell::excerpt(strategy)
+            ));
         }
         if own_numbers.is_empty() {
             self.notes.push("the extension's phones still ring, although the Follow Me list omits them".to_owned());

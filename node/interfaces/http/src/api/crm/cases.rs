@@ -283,7 +283,9 @@ impl CaseParser {
         };
         let progress = (progress != CaseProgress::default()).then(|| Box::new(progress));
         if progress.is_some() && external_id.is_none() {
-            return Err("setting a new case's state, step, opening time or closing time requires an external ID".to_owned());
+            return Err(
+                "setting a new case's state, step, opening time or closing time requires an external ID".to_owned()
+            );
         }
         let no_fields = BTreeMap::new();
         let mut fields = self.fields(&kind, &no_fields, request.fields)?;

@@ -23,8 +23,7 @@ use super::lists;
 use crate::limits;
 
 const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
-const AMBIGUOUS: &str =
-    "a lead with this ID but a different number is still open; if it is the same person, import the row with that number";
+const AMBIGUOUS: &str = "a lead with this ID but a different number is still open; if it is the same person, import the row with that number";
 
 pub async fn import_default(
     reader: Reader,

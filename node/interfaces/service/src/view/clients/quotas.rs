@@ -47,7 +47,9 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         if let Some(quota) = spec.quotas.channels_in
             && state.inbound_channels(client) >= quota
         {
-            let what = format!("client {client} is at its inbound channel quota of {quota}; further callers get a busy signal");
+            let what = format!(
+                "client {client} is at its inbound channel quota of {quota}; further callers get a busy signal"
+            );
             let next = "add agents, or raise the client's `channels_in`";
             found.push(Finding::new(code::CHANNEL_QUOTA, client, what, next).warning());
         }

@@ -112,7 +112,8 @@ fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
             let has_alarm = node.alarms.iter().any(|alarm| alarm.code == code::REPORTING_POSTGRES);
             node.host.awaits_postgres || has_alarm && (row.index == 0 || node.host.wiped < row.index)
         });
-    let what = "PostgreSQL is unreachable or behind, and may still hold the person's data: see `strowger reporting status`";
+    let what =
+        "PostgreSQL is unreachable or behind, and may still hold the person's data: see `strowger reporting status`";
     is_behind.then(|| what.to_owned())
 }
 

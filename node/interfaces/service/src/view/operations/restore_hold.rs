@@ -26,9 +26,10 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
         HeldWork::Callbacks => {
             (state.held_callbacks().len() as u64, "cancel completed callbacks: `callback list`, `callback cancel`")
         }
-        HeldWork::Notifications => {
-            (state.held_mail() as u64, "discard if voicemail, faxes and reports were already e-mailed before the restore")
-        }
+        HeldWork::Notifications => (
+            state.held_mail() as u64,
+            "discard if voicemail, faxes and reports were already e-mailed before the restore",
+        ),
     };
     api::RestoreHold {
         id: work.to_string(),
