@@ -25,7 +25,7 @@ use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegS
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, LegId, NodeId};
 use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ports::RequestId;
 use strowger_state::{SharedState, State};
 use strowger_supervisor::task;
@@ -64,7 +64,7 @@ pub enum CallMessage {
     /// The input timeout of a menu, flow or mailbox, with its timer's sequence number.
     InputTimeout(u32),
     /// The result or timeout of a flow's lookup, with its sequence number.
-    LookupResult(u32, MenuAnswer),
+    LookupResult(u32, IvrInput),
     /// Fault injection: panic.
     Crash,
 }

@@ -14,7 +14,7 @@ use strowger_model::call::{CallRow, Cause, Codec};
 use strowger_model::command::Observation;
 use strowger_model::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
 use strowger_model::pbx::transfer::TransferReport;
@@ -169,7 +169,7 @@ impl LegAnswer {
 }
 
 /// The pending result of a flow's lookup.
-pub type LookupFuture = Pin<Box<dyn Future<Output = MenuAnswer> + Send>>;
+pub type LookupFuture = Pin<Box<dyn Future<Output = IvrInput> + Send>>;
 
 /// Resolves when the calls of a failover have been reconnected.
 pub type ReconnectFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -278,12 +278,12 @@ pub trait Legs: Send + Sync + 'static {
     fn inject_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
 
     fn lookup(&self, _tenant: &TenantId, _request: &LookupRequest) -> LookupFuture {
-        Box::pin(std::future::ready(MenuAnswer::NoInput))
+        Box::pin(std::future::ready(IvrInput::NoInput))
     }
 
     /// Verifies secure digits; `Found` means that they are valid. Neither the digits nor the response may be stored.
     fn verify_secure_dtmf(&self, _tenant: &TenantId, _request: &SecureDtmfLookupRequest) -> LookupFuture {
-        Box::pin(std::future::ready(MenuAnswer::Unchecked))
+        Box::pin(std::future::ready(IvrInput::Unchecked))
     }
 
     /// Drops a leg without signalling, and frees its ports.

@@ -15,7 +15,7 @@ use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecureDtmfVerdict};
-use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
 use strowger_supervisor::task;
 use tokio::time::Instant;
 
@@ -120,20 +120,20 @@ impl CallState {
         answer: LookupFuture,
         wait_ms: u64,
         myself: &ActorRef<CallMessage>,
-        filter: impl FnOnce(MenuAnswer) -> MenuAnswer + Send + 'static,
+        filter: impl FnOnce(IvrInput) -> IvrInput + Send + 'static,
     ) {
         let wait = Duration::from_millis(wait_ms);
         let (sequence, myself) = (self.ivr_input.sequence, myself.clone());
         task::spawn(async move {
             let answer = tokio::time::timeout(wait, answer).await;
-            let answer = filter(answer.unwrap_or(MenuAnswer::NoInput));
+            let answer = filter(answer.unwrap_or(IvrInput::NoInput));
             // The call may have ended, in which case the result is not needed.
             let _ = myself.cast(CallMessage::LookupResult(sequence, answer));
         });
     }
 
     /// Handles a lookup's result or timeout, unless `sequence` shows that the step has changed.
-    pub(super) fn lookup_finished(&mut self, sequence: u32, answer: MenuAnswer) {
+    pub(super) fn lookup_finished(&mut self, sequence: u32, answer: IvrInput) {
         if self.ivr_input.sequence == sequence {
             self.propose_answer(answer);
         }
@@ -147,7 +147,7 @@ impl CallState {
         }
         let Some(ExpectedInput::SecureDtmf(spec)) = self.expected_input() else {
             // The site has just changed and no longer defines this input.
-            return self.propose_answer(MenuAnswer::Code { is_valid: false });
+            return self.propose_answer(IvrInput::Code { is_valid: false });
         };
         let request = match spec.validate(digits) {
             SecureDtmfVerdict::Final(answer) => return self.propose_answer(answer),
@@ -302,7 +302,7 @@ impl CallState {
         }
     }
 
-    fn propose_answer(&mut self, answer: MenuAnswer) {
+    fn propose_answer(&mut self, answer: IvrInput) {
         if let Some(active) = self.ivr_input.active {
             self.observed.interrupted_prompt = Some(active.prompt);
             self.outbox.push(Observation::MenuAnswered { leg: active.leg, prompt: active.prompt, answer });

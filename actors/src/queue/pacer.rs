@@ -155,7 +155,7 @@ impl Pacer {
         if lead_due.is_some_and(|due| due <= context.effects.now()) {
             return true;
         }
-        // The empty agent ID finds the tasks that any agent may take, since surplus calls need no Ready agent.
+        // The empty agent ID finds the tasks that any agent may take, since overdial calls need no Ready agent.
         let mut agents = vec![(tenant.clone(), AgentId::from(""))];
         {
             let state = context.state.read();

@@ -7,7 +7,7 @@ use serde_json::json;
 use strowger_kit::world::{World, tenant};
 use strowger_model::call::LegRole;
 use strowger_model::command::{Action, AuthoredCommand, Command, Observation, Reply, SiteApply};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::security::access::{Author, Role, TokenSpec};
 use strowger_model::site::{MailboxOwner, Site};
@@ -111,7 +111,7 @@ impl Run {
         let call = world.call("1002", "1011");
         let (prompt, _) = world.row(call).prompt().expect("the greeting");
         let leg = world.caller_leg(call);
-        world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::NoInput }]);
+        world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: IvrInput::NoInput }]);
         world.run();
         world.advance(5_000);
         world.caller_hangs_up(call);

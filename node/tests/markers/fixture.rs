@@ -10,7 +10,7 @@ use strowger_model::call::{Caller, Cause, LegRole};
 use strowger_model::command::{Observation, Reply};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::security::user::PinHash;
 use strowger_service::clients::billing::BillingMonth;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -212,7 +212,7 @@ impl Fixture {
                 ("HANGUP", _) => Some(ended(leg, Cause::NORMAL)),
                 ("DTMF", _) => Some(Observation::Dtmf { leg, digit: DtmfDigit::parse(digit.parse().ok()?)? }),
                 _ if leg_row.role != LegRole::Caller => Some(Observation::WhisperEnded { leg }),
-                (_, Some((prompt, _))) => Some(Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::NoInput }),
+                (_, Some((prompt, _))) => Some(Observation::MenuAnswered { leg, prompt, answer: IvrInput::NoInput }),
                 (_, None) => Some(Observation::Confirmed { leg }),
             }
         });
@@ -224,12 +224,12 @@ impl Fixture {
         let row = self.bench.context.state.read().calls[&call].clone();
         let (leg, first) = (row.legs[0].id, row.prompts);
         let answer = |prompt, answer| Observation::MenuAnswered { leg, prompt, answer };
-        let dtmf = |digit| MenuAnswer::Digit(DtmfDigit::parse(digit).expect("a digit"));
+        let dtmf = |digit| IvrInput::Digit(DtmfDigit::parse(digit).expect("a digit"));
         let inputs = vec![
             answer(first, dtmf('0')),
             answer(first + 1, dtmf('5')),
             Observation::NewPin { leg, prompt: first + 2, hash: PinHash::new("4711", [1; 32]) },
-            answer(first + 3, MenuAnswer::Code { is_valid: true }),
+            answer(first + 3, IvrInput::Code { is_valid: true }),
         ];
         self.bench.observe(call, inputs).await;
     }

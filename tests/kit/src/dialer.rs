@@ -246,7 +246,7 @@ impl Simulation {
         let now = TimeMs(self.world.now);
         if let Some(mut plan) = self.world.state(|state| state.plan_pacing(key, now)) {
             if self.is_greedy {
-                plan.surplus = usize::MAX;
+                plan.overdial = usize::MAX;
             }
             self.propose(TaskChange::Pacing(plan));
         }

@@ -1,4 +1,4 @@
-//! Accounting for the abandon rate limit. A surplus (overdialled) call reserves part of the abandon budget when it is
+//! Accounting for the abandon rate limit. An overdial call reserves part of the abandon budget when it is
 //! dialled. The reservation ends when the call reaches an agent, or when it ends and is counted with its CDR.
 
 use strowger_model::call::cdr::CdrRow;
@@ -21,17 +21,17 @@ impl Engine {
     }
 
     pub(crate) fn count_dial(&mut self, key: &TenantKey<CampaignName>, id: CallId, today: u32) {
-        let is_surplus = self.state.calls.get(&id).is_some_and(CallRow::is_unattended);
+        let is_overdial = self.state.calls.get(&id).is_some_and(CallRow::is_unattended);
         let dialer = &mut self.campaign_row_mut(key).dialer;
         // A change of the site's time zone must not reopen the previous period.
         let day = today.max(dialer.period);
         (dialer.answered, dialer.abandoned) = dialer.counts_on(day);
         dialer.period = dialer.period_of(day);
         dialer.last_call = Some(id);
-        dialer.surplus.extend(is_surplus.then_some(id));
+        dialer.overdial.extend(is_overdial.then_some(id));
         if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
             task.predictive_status =
-                Some(if is_surplus { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
+                Some(if is_overdial { PredictiveCallStatus::Ringing } else { PredictiveCallStatus::Reserved });
             task.day = day;
         }
     }
@@ -48,7 +48,7 @@ impl Engine {
         // A call that the carrier rejected counts as a dial, but not towards the answer statistics.
         let is_rejected = self.auto_dial_of(cdr.call).is_some_and(|dial| dial.progress.has_failed);
         let dialer = &mut self.campaign_row_mut(&key).dialer;
-        dialer.surplus.remove(&cdr.call);
+        dialer.overdial.remove(&cdr.call);
         let callees = || cdr.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent);
         let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
             return false;
@@ -63,7 +63,7 @@ impl Engine {
             PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
             PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
-        // An answered surplus call is skipped here, because its ring time was already sampled when it was answered.
+        // An answered overdial call is skipped here, because its ring time was already sampled when it was answered.
         if matches!(
             status,
             PredictiveCallStatus::Reserved | PredictiveCallStatus::Ringing | PredictiveCallStatus::Machine

@@ -40,7 +40,7 @@ pub(crate) struct EligibleTask {
     pub(crate) number: E164,
     /// The dial string for that number.
     pub(crate) to: String,
-    /// An earlier call was abandoned, so a surplus call is not allowed.
+    /// An earlier call was abandoned, so an overdial call is not allowed.
     pub(crate) needs_agent: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Predictive dialling: a queue's actor computes a pacing plan, and this module validates and executes it in the state
 //! machine.
 //!
-//! Agents not covered by a surplus call get a progressive call. This builds up the campaign's abandon budget, and shows
+//! Agents not covered by an overdial call get a progressive call. This builds up the campaign's abandon budget, and shows
 //! the dialer which agents answer in time.
 
 use strowger_model::command::{PacingPlan, Rejection};
@@ -29,7 +29,7 @@ impl Engine {
         if self.predictive_spec(&key).is_none() || last_call(self) != plan.after {
             return Err(Rejection::Stale);
         }
-        let (mut result, mut started, mut surplus) = (Ok(()), 0, plan.surplus);
+        let (mut result, mut started, mut overdial) = (Ok(()), 0, plan.overdial);
         for agent in self.ready_for_campaign(&key) {
             let is_planned = plan.reserved.contains(&agent.1);
             if !is_planned && !self.has_reserved_callback(rows, &agent, &key.1) {
@@ -42,19 +42,19 @@ impl Engine {
             };
             started += usize::from(result.is_ok());
             if result.is_ok() && !is_planned {
-                // The plan assumed that this agent was free for surplus calls, so dial none.
-                surplus = 0;
+                // The plan assumed that this agent was free for overdial calls, so dial none.
+                overdial = 0;
             }
             if started == limits::CALLS_PER_PACING_PLAN {
                 break;
             }
         }
-        let result = self.dial_surplus(rows, &key, surplus).and(result);
+        let result = self.dial_overdial(rows, &key, overdial).and(result);
         // A plan that started any call has succeeded, even if a later call was refused.
         if last_call(self) == plan.after { result } else { Ok(()) }
     }
 
-    fn dial_surplus(
+    fn dial_overdial(
         &mut self,
         rows: &mut dyn Rows,
         key: &TenantKey<CampaignName>,
@@ -66,7 +66,7 @@ impl Engine {
         }
         for _ in 0..calls {
             // The plan is only advisory. This check enforces the abandon limit, and each call reduces the budget.
-            if self.surplus_budget(key) == 0 {
+            if self.overdial_budget(key) == 0 {
                 let reason = "the abandon limit admits no further surplus call";
                 return Err(Rejection::Conflict(reason.to_owned()));
             }

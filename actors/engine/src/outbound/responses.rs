@@ -33,7 +33,7 @@ impl Engine {
     }
 
     /// A spoken answer counts even if the respondent ends it by hanging up.
-    pub(crate) fn store_spoken_response(&mut self, id: CallId, question: &str, recording: String) {
+    pub(crate) fn store_recorded_response(&mut self, id: CallId, question: &str, recording: String) {
         if self.campaign_content(id).is_some_and(|content| content.questions.iter().any(|name| name == question))
             && let Some(call) = self.state.calls.get_mut(&id)
         {

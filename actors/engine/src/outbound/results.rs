@@ -174,7 +174,7 @@ impl Engine {
         if let Some(key) = self.auto_dialled_agent(id) {
             self.count_missed(&key, limits::MISSED_DIALLER_CALLS_MAX);
             if let Some(agent) = self.state.agents.get_mut_untracked(&key) {
-                // Surplus calls cannot wait for a slow agent, so this agent gets only progressive calls until they next
+                // Overdial calls cannot wait for a slow agent, so this agent gets only progressive calls until they next
                 // answer promptly.
                 agent.answers_promptly = false;
             }

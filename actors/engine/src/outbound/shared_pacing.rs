@@ -1,7 +1,7 @@
 //! Distributes a predictive plan over all campaigns that [share](super::agent_sharing) its agents, so that which
 //! campaign dials does not depend on which pacer runs first or most often.
 //!
-//! The plan is converted into a budget of expected answers. A surplus call costs its campaign's answer rate, and also
+//! The plan is converted into a budget of expected answers. An overdial call costs its campaign's answer rate, and also
 //! needs that campaign's own abandon budget. A call with a reserved agent costs one whole answer.
 
 use strowger_model::command::{Rejection, Reply, TaskReply};
@@ -33,7 +33,7 @@ impl Engine {
         })
     }
 
-    /// Starts the equivalent of `calls` surplus calls of the planning campaign.
+    /// Starts the equivalent of `calls` overdial calls of the planning campaign.
     pub(crate) fn dial_shared(
         &mut self,
         rows: &mut dyn Rows,
@@ -46,7 +46,7 @@ impl Engine {
             .map(|(agent, _)| agent.clone())
             .filter(|agent| self.dials_for(agent, &planner.1))
             .collect();
-        let planner_cost = self.surplus_cost(planner);
+        let planner_cost = self.overdial_cost(planner);
         let mut budget = planner_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
         // Each call is dialled on behalf of one agent, so campaigns compete only for the agents that they share.
         // Seeded by the log index, so that every node draws the same agent.
@@ -118,15 +118,15 @@ impl Engine {
         let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive);
         // The forecast holds only if every agent in the pool can take the call.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
-        if is_predictive && is_covered && !found.needs_agent && self.surplus_budget(key) > 0 {
+        if is_predictive && is_covered && !found.needs_agent && self.overdial_budget(key) > 0 {
             let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
             let call = call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
             // Makes the plan stale even if the call belongs to another campaign.
             self.campaign_row_mut(planner).dialer.last_call = Some(call);
-            return Ok(Some(self.surplus_cost(key)));
+            return Ok(Some(self.overdial_cost(key)));
         }
         let mut ready = self.ready_for_campaign(planner);
-        if ready.len() == 1 && self.surplus_calls_for(pool).next().is_some() {
+        if ready.len() == 1 && self.overdial_calls_for(pool).next().is_some() {
             // The last free agent is needed for the calls that are ringing.
             return Ok(None);
         }
@@ -159,7 +159,7 @@ impl Engine {
         })
     }
 
-    fn surplus_cost(&self, key: &CampaignKey) -> u32 {
+    fn overdial_cost(&self, key: &CampaignKey) -> u32 {
         self.state.campaigns.get(key).map_or(AGENT_COST, |row| row.dialer.profile.answer_permille())
     }
 }

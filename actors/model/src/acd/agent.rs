@@ -90,7 +90,7 @@ pub struct AgentRow {
     /// phone, so auto-answer is not requested.
     #[serde(rename = "seated_by_other", default, skip_serializing_if = "crate::encoding::is_default")]
     pub signed_in_by_supervisor: bool,
-    /// The phone answered the last predictive call immediately, so the agent can take surplus calls.
+    /// The phone answered the last predictive call immediately, so the agent can take overdial calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answers_promptly: bool,
     /// The phone on which the agent has entered the PIN, until sign-out.

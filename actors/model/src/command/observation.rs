@@ -11,7 +11,7 @@ use crate::call::quality::LegQuality;
 use crate::call::{Cause, Codec};
 use crate::ids::{LegId, RecordingId};
 use crate::ivr::announcement::DtmfDigit;
-use crate::ivr::flow::MenuAnswer;
+use crate::ivr::flow::IvrInput;
 use crate::ivr::flow::bot::{BotReport, BotStatus};
 use crate::srtp::MediaKind;
 
@@ -122,7 +122,7 @@ pub enum Observation {
         leg: LegId,
         /// The prompt number. Input for an earlier prompt is ignored.
         prompt: u32,
-        answer: MenuAnswer,
+        answer: IvrInput,
     },
     /// Partial input for a flow's digit collection. Secure digits are not committed.
     #[serde(rename = "DigitsTyped")]
@@ -271,7 +271,7 @@ impl Observation {
                 matches!(report.status, BotStatus::Active | BotStatus::Handover(_))
             }
             // The new owner replays the prompt, and runs its own input timeout.
-            Self::MenuAnswered { answer, .. } => *answer != MenuAnswer::NoInput,
+            Self::MenuAnswered { answer, .. } => *answer != IvrInput::NoInput,
             Self::LegAnswered { .. }
             | Self::LegHeld { .. }
             | Self::Confirmed { .. }

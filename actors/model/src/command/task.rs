@@ -100,7 +100,8 @@ pub struct PacingPlan {
     /// Its latest call, as the pacer saw it. A plan made from an older state is refused.
     pub after: Option<CallId>,
     /// Calls without a reserved agent.
-    pub surplus: usize,
+    #[serde(rename = "surplus")]
+    pub overdial: usize,
     /// Reserved agents; one call is placed for each.
     pub reserved: Vec<AgentId>,
 }

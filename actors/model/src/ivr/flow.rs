@@ -76,7 +76,8 @@ pub struct ScriptRun {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MenuAnswer {
+#[serde(rename = "MenuAnswer")]
+pub enum IvrInput {
     /// No input: the prompt ended, and the DTMF or lookup timeout expired.
     #[serde(rename = "Silence")]
     NoInput,
@@ -97,7 +98,7 @@ pub enum MenuAnswer {
     Unchecked,
 }
 
-impl MenuAnswer {
+impl IvrInput {
     pub fn digit(&self) -> Option<DtmfDigit> {
         match self {
             Self::Digit(digit) => Some(*digit),
@@ -322,7 +323,7 @@ impl ScriptRun {
         }
     }
 
-    pub fn handle_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrTransition {
+    pub fn handle_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &IvrInput) -> IvrTransition {
         self.notice = None;
         let failure = self.failure.take();
         let transition =
@@ -333,7 +334,7 @@ impl ScriptRun {
         transition
     }
 
-    fn answer_step(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrTransition {
+    fn answer_step(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &IvrInput) -> IvrTransition {
         let mut chosen = None;
         let next = match self.position(site) {
             None => IvrAction::Removed,
@@ -348,20 +349,20 @@ impl ScriptRun {
                 }
             }
             // Do not retry: the check would keep failing for a while.
-            Some(Position::Step(FlowStep::Collect(collect))) if *answer == MenuAnswer::Unchecked => {
+            Some(Position::Step(FlowStep::Collect(collect))) if *answer == IvrInput::Unchecked => {
                 self.go_to(&collect.otherwise, Trigger::Automatic, site, is_open)
             }
             Some(Position::Step(FlowStep::Collect(collect))) => {
                 let is_accepted = match (&collect.digits, answer) {
-                    (DigitRule::Any { into, .. }, MenuAnswer::Digits(digits)) => {
+                    (DigitRule::Any { into, .. }, IvrInput::Digits(digits)) => {
                         chosen = collect.accepted_value(digits);
                         if let Some(value) = &chosen {
                             self.values.insert(into.clone(), value.clone());
                         }
                         chosen.is_some()
                     }
-                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_valid }) => *is_valid,
-                    (DigitRule::Checked(check), MenuAnswer::Found(found)) => {
+                    (DigitRule::Code(_) | DigitRule::Checked(_), IvrInput::Code { is_valid }) => *is_valid,
+                    (DigitRule::Checked(check), IvrInput::Found(found)) => {
                         self.apply_secure_dtmf_lookup(site, check, found);
                         true
                     }

@@ -386,7 +386,7 @@ variants! {
            DndOff=Rings Name Digits;
         3: FollowMe NightModeOn NightModeOff ParkingSlot;
     }
-    crate::ivr::flow::MenuAnswer as MenuAnswer {
+    crate::ivr::flow::IvrInput as MenuAnswer {
         1: NoInput=Silence Digit=Key Digits Code Found NotFound=Unknown Unchecked;
     }
     crate::ivr::flow::bot::BotFailure as BotFailure {

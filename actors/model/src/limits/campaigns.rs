@@ -126,7 +126,7 @@ pub const TASK_VALUE_BYTES: usize = 500;
 /// Digits of a survey answer that is counted by value. Longer ones could identify a person.
 pub const CHOICE_DIGITS: usize = 2;
 
-/// Only agents whose phone answers within this time get surplus calls, ms.
+/// Only agents whose phone answers within this time get overdial calls, ms.
 pub const FAST_ANSWER_MS: u64 = 1_000;
 
 /// The DTMF timeout after the opt-out offer, ms.
@@ -135,7 +135,7 @@ pub const OPT_OUT_WAIT_MS: u64 = 5_000;
 /// For this long after an abandoned call, the callee's other tasks need a reserved agent too, ms.
 pub const RESERVED_REDIAL_MS: u64 = 3 * DAY_MS;
 
-/// Surplus calls, and calls with a reserved agent, in one pacing command; more follow with the next one.
+/// Overdial calls, and calls with a reserved agent, in one pacing command; more follow with the next one.
 pub const CALLS_PER_PACING_PLAN: usize = 50;
 
 /// A preview is skipped after this time, unless the campaign sets another, ms.

@@ -1,7 +1,7 @@
 //! The abandon limit of a predictive campaign, and the daily counts behind its compliance report.
 //!
-//! A surplus call is one that is dialled without a reserved agent. It is allowed only if the campaign would stay within
-//! its limit even if this call and all other live surplus calls were answered and abandoned. The limit therefore holds
+//! An overdial call is one that is dialled without a reserved agent. It is allowed only if the campaign would stay within
+//! its limit even if this call and all other live overdial calls were answered and abandoned. The limit therefore holds
 //! however agents, callees or nodes behave.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::ports::{RowsRead, Table};
 pub enum PredictiveCallStatus {
     /// Its agent was connected before the callee was dialled.
     Reserved,
-    /// A surplus call that no person is known to have answered.
+    /// An overdial call that no person is known to have answered.
     Ringing,
     Machine,
     /// The callee has answered, but neither an agent nor the abandon message has started in time.
@@ -42,9 +42,10 @@ pub struct DialerState {
     pub answered: u64,
     /// Answered calls that were abandoned.
     pub abandoned: u64,
-    /// Live surplus calls that have not reached an agent.
-    pub surplus: BTreeSet<CallId>,
-    /// Surplus calls whose callee is waiting for an agent, oldest first.
+    /// Live overdial calls that have not reached an agent.
+    #[serde(rename = "surplus")]
+    pub overdial: BTreeSet<CallId>,
+    /// Overdial calls whose callee is waiting for an agent, oldest first.
     pub waiting: Vec<CallId>,
     pub last_call: Option<CallId>,
     /// The input of the pacing model.
@@ -72,7 +73,7 @@ impl DialerState {
         (self.answered, self.abandoned)
     }
 
-    /// How many more surplus calls the abandon limit allows on `day`, assuming that the `unconfirmed` answered calls
+    /// How many more overdial calls the abandon limit allows on `day`, assuming that the `unconfirmed` answered calls
     /// turn out to be answering machines.
     pub fn abandon_budget(&self, limit_percent: u32, day: u32, unconfirmed: u64) -> u64 {
         let (answered, abandoned) = self.counts_on(day);
@@ -82,8 +83,8 @@ impl DialerState {
         let limit = u64::from(limit_percent.min(99));
         // The largest n with (abandoned + n) / (answered + n) <= limit / 100.
         let max = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
-        // Each live surplus call may yet be abandoned, so it has already spent its share.
-        max.saturating_sub(u64::try_from(self.surplus.len()).unwrap_or(u64::MAX))
+        // Each live overdial call may yet be abandoned, so it has already spent its share.
+        max.saturating_sub(u64::try_from(self.overdial.len()).unwrap_or(u64::MAX))
     }
 }
 
@@ -100,7 +101,7 @@ pub struct ComplianceRow {
     pub dialled: u64,
     /// Calls answered by a person, including abandoned ones.
     pub answered: u64,
-    /// Surplus calls that were answered, or interrupted, and reached no agent in time.
+    /// Overdial calls that were answered, or interrupted, and reached no agent in time.
     pub abandoned: u64,
     /// Abandoned calls whose message started in time.
     pub messages: u64,

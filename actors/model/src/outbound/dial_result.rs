@@ -30,7 +30,7 @@ named_enum! {
         InvalidNumber = "invalid_number",
         /// An agent, a supervisor or a DNC entry ended the call before an answer.
         Cancelled = "cancelled",
-        /// A person answered a surplus call, and got no agent in time.
+        /// A person answered an overdial call, and got no agent in time.
         Abandoned = "abandoned",
         /// The callee or the callee's network declined the call.
         Rejected = "rejected",

@@ -52,7 +52,7 @@ impl CallProfile {
     pub fn answer_permille(&self) -> u32 {
         let answered: u32 = self.answered.iter().sum();
         let all = answered + self.unanswered.iter().sum::<u32>();
-        // Never 0: shared pacing uses this as the cost of a surplus call.
+        // Never 0: shared pacing uses this as the cost of an overdial call.
         (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
     }
 
@@ -111,7 +111,7 @@ pub enum PacingLoad {
     Talking {
         wrap_ms: u64,
     },
-    /// A surplus call.
+    /// An overdial call.
     Ringing {
         age_ms: u64,
     },
@@ -141,7 +141,7 @@ impl Forecast {
     }
 }
 
-/// How many calls to add for a pool of `agents`. `budget` is the number of surplus calls that the limit admits.
+/// How many calls to add for a pool of `agents`. `budget` is the number of overdial calls that the limit admits.
 pub fn calls_to_add(
     profile: &CallProfile,
     (agents, loads): (usize, &[PacingLoad]),

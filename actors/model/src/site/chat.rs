@@ -30,18 +30,18 @@ pub struct ChatSpec {
     /// Callbacks in any 24 hours, cluster-wide.
     #[default(50)]
     pub callbacks_per_day: usize,
-    /// Pictures that a visitor may send in one chat; 0 disables uploads.
-    #[default(default_pictures())]
-    #[serde(default = "default_pictures", skip_serializing_if = "is_default_pictures")]
+    /// Images that a visitor may send in one chat; 0 disables uploads.
+    #[default(default_images())]
+    #[serde(default = "default_images", skip_serializing_if = "is_default_images")]
     pub pictures_per_chat: usize,
 }
 
-fn default_pictures() -> usize {
+fn default_images() -> usize {
     10
 }
 
-fn is_default_pictures(count: &usize) -> bool {
-    *count == default_pictures()
+fn is_default_images(count: &usize) -> bool {
+    *count == default_images()
 }
 
 impl ChatSpec {

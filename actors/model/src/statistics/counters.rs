@@ -278,8 +278,8 @@ pub struct StatsCounters {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub satisfied: u64,
     /// Answered callers who called the same queue again.
-    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub called_again: u64,
+    #[serde(rename = "called_again", default, skip_serializing_if = "crate::encoding::is_default")]
+    pub repeat_calls: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub messages_in: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -367,7 +367,7 @@ impl StatsCounters {
                 self.surveys += 1;
                 self.satisfied += u64::from(satisfied);
             }
-            StatsEvent::RepeatCall => self.called_again += 1,
+            StatsEvent::RepeatCall => self.repeat_calls += 1,
             // Not a queue or agent statistic.
             StatsEvent::AfterHours => {}
             StatsEvent::RingTime(ms) => self.ring_ms = self.ring_ms.saturating_add(ms),
@@ -421,7 +421,7 @@ impl StatsCounters {
             overflowed callback_taken node_lost offers missed transfers answered_wait_ms talk_ms
             hold_ms wrap_ms ring_ms adverts estimated estimated_wait_ms estimate_error_ms staffed_ms
             messages_in messages_out message_parts handled first_responses first_response_ms
-            paused_ms busy_ms surveys satisfied called_again outbound outbound_connected
+            paused_ms busy_ms surveys satisfied repeat_calls outbound outbound_connected
             outbound_talk_ms outbound_wrap_ms ivr_calls self_service
         }
     }
@@ -507,7 +507,7 @@ impl StatsCounters {
     /// First-call resolution in permille: answered callers who did not call the same queue again. An interval may count
     /// a repeat of a call answered in an earlier one.
     pub fn resolution_rate(&self) -> Option<u64> {
-        permille(self.answered.saturating_sub(self.called_again), self.answered)
+        permille(self.answered.saturating_sub(self.repeat_calls), self.answered)
     }
 
     /// Satisfied callers as a proportion of those surveyed (CSAT), in permille.

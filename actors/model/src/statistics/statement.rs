@@ -400,7 +400,7 @@ impl Statement {
             short_abandoned: self.count(StatementStat::ShortAbandoned),
             surveys: self.count(StatementStat::Surveys),
             satisfied: self.count(StatementStat::Satisfied),
-            called_again: self.count(StatementStat::CalledAgain),
+            repeat_calls: self.count(StatementStat::CalledAgain),
             answered_wait_ms: self.waited_ms,
             ..StatsCounters::default()
         }

@@ -37,7 +37,7 @@ impl Metric {
                 (whole.saturating_sub(part), whole)
             }
             Self::Abandonment => (counters.abandoned, offered),
-            Self::Fcr => (counters.called_again, counters.answered),
+            Self::Fcr => (counters.repeat_calls, counters.answered),
             Self::Csat => (counters.surveys.saturating_sub(counters.satisfied), counters.surveys),
             Self::Quality => (0, 0),
         };

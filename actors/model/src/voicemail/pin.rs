@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::Observation;
 use crate::ids::{Extension, LegId, TenantId};
-use crate::ivr::flow::MenuAnswer;
+use crate::ivr::flow::IvrInput;
 use crate::ivr::flow::secure_dtmf::SecretDigits;
 use crate::security::user::PinHash;
 
@@ -43,7 +43,7 @@ impl PinEntry {
             Self::New(_) => false,
             Self::Verify(hash) => hash.matches(digits),
         };
-        let answer = MenuAnswer::Code { is_valid: is_correct };
+        let answer = IvrInput::Code { is_valid: is_correct };
         Observation::MenuAnswered { leg, prompt, answer }
     }
 }

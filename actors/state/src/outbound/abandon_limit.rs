@@ -1,4 +1,4 @@
-//! Limits a predictive campaign's surplus calls, which are dialled without a reserved agent, so that it stays within
+//! Limits a predictive campaign's overdial calls, which are dialled without a reserved agent, so that it stays within
 //! its abandon rate limit.
 
 use strowger_model::call::CallRow;
@@ -14,7 +14,7 @@ impl State {
         self.site(tenant)?.campaign(name)
     }
 
-    pub fn surplus_budget(&self, key: &TenantKey<CampaignName>) -> u64 {
+    pub fn overdial_budget(&self, key: &TenantKey<CampaignName>) -> u64 {
         let (Some(site), Some(spec), Some(row)) = (self.site(&key.0), self.campaign_spec(key), self.campaigns.get(key))
         else {
             return 0;
@@ -27,8 +27,8 @@ impl State {
         )
     }
 
-    /// The surplus calls, of any campaign, that may still need one of these agents.
-    pub fn surplus_calls_for<'a>(&'a self, agents: &'a [TenantKey<AgentId>]) -> impl Iterator<Item = &'a CallRow> {
+    /// The overdial calls, of any campaign, that may still need one of these agents.
+    pub fn overdial_calls_for<'a>(&'a self, agents: &'a [TenantKey<AgentId>]) -> impl Iterator<Item = &'a CallRow> {
         let admits = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
             let agent_spec = self.agent_spec(agent);
             let specs = self.campaign_spec(key).zip(agent_spec).filter(|_| key.0 == agent.0);
@@ -36,8 +36,8 @@ impl State {
         };
         self.campaigns
             .iter()
-            .filter(move |(key, row)| !row.dialer.surplus.is_empty() && agents.iter().any(|agent| admits(key, agent)))
-            .flat_map(|(_, row)| &row.dialer.surplus)
+            .filter(move |(key, row)| !row.dialer.overdial.is_empty() && agents.iter().any(|agent| admits(key, agent)))
+            .flat_map(|(_, row)| &row.dialer.overdial)
             .filter_map(|id| self.calls.get(id))
             .filter(|call| {
                 !call.is_over()

@@ -95,7 +95,8 @@ impl State {
 
     /// The progressive campaigns that may give the agent a call now.
     pub fn dialable_campaigns(&self, agent: &TenantKey<AgentId>) -> Vec<CampaignName> {
-        let is_free = self.can_take_task(agent) && self.surplus_calls_for(std::slice::from_ref(agent)).next().is_none();
+        let is_free =
+            self.can_take_task(agent) && self.overdial_calls_for(std::slice::from_ref(agent)).next().is_none();
         let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
             return Vec::new();
         };

@@ -45,7 +45,7 @@ pub struct PendingTaskCalls {
     pub task_requests: Vec<(CallId, TenantKey<Extension>)>,
     /// Callers who opted out of further calls in a flow.
     pub opt_outs: Vec<(TenantId, E164, CallId)>,
-    /// Surplus calls (dialled without a reserved agent) that have reached an agent.
+    /// Overdial calls (dialled without a reserved agent) that have reached an agent.
     pub connected: Vec<CallId>,
     /// Survey calls that may have a new answer.
     pub respondents: Vec<CallId>,

@@ -35,20 +35,20 @@ impl State {
             }
         }
         let busy = loads.len();
-        loads.extend(self.surplus_calls_for(&pool).map(|call| match call.callee() {
+        loads.extend(self.overdial_calls_for(&pool).map(|call| match call.callee() {
             Some(_) => PacingLoad::Talking { wrap_ms: spec.wrap_ms },
             None => PacingLoad::Ringing { age_ms: now.since(call.started_at) },
         }));
-        let limit = (spec.dialer.abandon_max_percent, self.surplus_budget(key));
+        let limit = (spec.dialer.abandon_max_percent, self.overdial_budget(key));
         // Dial at most one call per agent in each round, in case calls fail immediately.
-        let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
-        let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
+        let overdial = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
+        let uncovered = idle.len().saturating_sub(loads.len() - busy + overdial);
         idle.sort_by_key(|row| row.idle_since);
         reserved.extend(idle.iter().take(uncovered).map(|row| row.id.clone()));
-        (surplus > 0 || !reserved.is_empty()).then(|| PacingPlan {
+        (overdial > 0 || !reserved.is_empty()).then(|| PacingPlan {
             campaign: key.1.clone(),
             after: dialer.last_call,
-            surplus,
+            overdial,
             reserved,
         })
     }

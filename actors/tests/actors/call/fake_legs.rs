@@ -7,7 +7,7 @@ use strowger_actors::ports::{DtmfRecipient, Legs, LookupFuture};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
 use strowger_model::pbx::transfer::TransferReport;
@@ -110,14 +110,14 @@ impl Legs for FakeLegs {
     fn lookup(&self, _tenant: &TenantId, request: &LookupRequest) -> LookupFuture {
         self.record(format!("look up {}", request.key));
         if request.key == HANGING_KEY {
-            return Box::pin(std::future::pending::<MenuAnswer>());
+            return Box::pin(std::future::pending::<IvrInput>());
         }
-        Box::pin(std::future::ready(MenuAnswer::Found(BTreeMap::new())))
+        Box::pin(std::future::ready(IvrInput::Found(BTreeMap::new())))
     }
     fn verify_secure_dtmf(&self, _tenant: &TenantId, request: &SecureDtmfLookupRequest) -> LookupFuture {
         self.record(format!("check {}", request.lookup));
         let is_valid = request.key.reveal() == PIN;
-        Box::pin(std::future::ready(if is_valid { MenuAnswer::Found(BTreeMap::new()) } else { MenuAnswer::NotFound }))
+        Box::pin(std::future::ready(if is_valid { IvrInput::Found(BTreeMap::new()) } else { IvrInput::NotFound }))
     }
     fn relinquish(&self, leg: LegId) {
         self.discard(leg);

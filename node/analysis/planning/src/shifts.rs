@@ -257,7 +257,7 @@ mod tests {
             ("agent;3/4/2025;4/4/2025", month_first, "2025-03-04"),
             ("agent,Do 3.4.2025,Fr 4.4.2025", None, "2025-04-03"),
             ("agent,3/4/2025,4/4/2025", None, "\"3/4/2025\" is ambiguous"),
-            ("agent;3/4/2025;13/4/2025", month_first, "does not fit"),
+            ("agent;3/4/2025;13/4/2025", month_first, "does not match"),
         ] {
             let mut options = Options { date_order, ..Options::default() };
             options.locale.country = "49".to_owned();

@@ -6,7 +6,7 @@ use strowger_model::ids::QueueName;
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::bot::{BotReport, BotStatus};
 use strowger_model::ivr::flow::direct_dial::DirectDial;
-use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
+use strowger_model::ivr::flow::{ExpectedInput, IvrInput, ScriptRun};
 use strowger_model::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
 
 /// Path costs. Each menu or flow on a path costs 1, so a caller prefers any DTMF path to waiting for a timeout.
@@ -57,11 +57,11 @@ impl Navigator {
     }
 
     /// The answer to the current prompt or lookup.
-    pub fn answer(&self, site: &Site, run: &ScriptRun) -> MenuAnswer {
+    pub fn answer(&self, site: &Site, run: &ScriptRun) -> IvrInput {
         let value = match self.best_transition(site, &run.script, run.step).map(|(_, choice)| choice) {
-            Some(Choice::Digit(key)) => return MenuAnswer::Digit(key),
-            Some(Choice::Timeout(step)) if step == run.step => return MenuAnswer::NoInput,
-            Some(Choice::NotFound(step)) if step == run.step => return MenuAnswer::NotFound,
+            Some(Choice::Digit(key)) => return IvrInput::Digit(key),
+            Some(Choice::Timeout(step)) if step == run.step => return IvrInput::NoInput,
+            Some(Choice::NotFound(step)) if step == run.step => return IvrInput::NotFound,
             Some(Choice::Value(name, value)) => Some((name, value)),
             _ => None,
         };
@@ -87,15 +87,15 @@ impl Navigator {
                     let digits = collect
                         .accepted_value(&input(into, length))
                         .or_else(|| accepted.find(|digits| !takes_branch(into, digits)));
-                    MenuAnswer::Digits(digits.or(first).unwrap_or_default())
+                    IvrInput::Digits(digits.or(first).unwrap_or_default())
                 }
-                DigitRule::Code(_) | DigitRule::Checked(_) => MenuAnswer::Code { is_valid: true },
+                DigitRule::Code(_) | DigitRule::Checked(_) => IvrInput::Code { is_valid: true },
             },
             Some(FlowStep::Lookup(step)) => {
                 let fields = site.lookups.get(&step.lookup).into_iter().flat_map(|spec| &spec.fields);
-                MenuAnswer::Found(fields.map(|field| (field.clone(), input(field, 1))).collect())
+                IvrInput::Found(fields.map(|field| (field.clone(), input(field, 1))).collect())
             }
-            _ => MenuAnswer::NoInput,
+            _ => IvrInput::NoInput,
         }
     }
 
@@ -169,7 +169,7 @@ impl Navigator {
 }
 
 /// Takes the next answer from the file's digits; `None` if they are exhausted, or the prompt expects no DTMF.
-pub fn take_dtmf(dtmf: &mut &str, expected: &ExpectedInput) -> Option<MenuAnswer> {
+pub fn take_dtmf(dtmf: &mut &str, expected: &ExpectedInput) -> Option<IvrInput> {
     let max = match expected {
         ExpectedInput::DirectDial(dial) => return take_direct_dial(dtmf, dial),
         ExpectedInput::Digit => 1,
@@ -182,14 +182,14 @@ pub fn take_dtmf(dtmf: &mut &str, expected: &ExpectedInput) -> Option<MenuAnswer
     let (digits, rest) = rest.split_at(length.max(1));
     if *expected == ExpectedInput::Digit {
         *dtmf = rest;
-        return Some(MenuAnswer::Digit(first));
+        return Some(IvrInput::Digit(first));
     }
     *dtmf = rest.strip_prefix('#').unwrap_or(rest);
-    Some(if length == 0 { MenuAnswer::NoInput } else { MenuAnswer::Digits(digits.to_owned()) })
+    Some(if length == 0 { IvrInput::NoInput } else { IvrInput::Digits(digits.to_owned()) })
 }
 
 /// Consumes a whole extension number from `dtmf` if it starts with one, and otherwise a single menu option.
-fn take_direct_dial(dtmf: &mut &str, dial: &DirectDial) -> Option<MenuAnswer> {
+fn take_direct_dial(dtmf: &mut &str, dial: &DirectDial) -> Option<IvrInput> {
     let rest = (*dtmf).trim_start_matches([' ', ',']);
     let (number, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
     if dial.is_extension(number) {

@@ -121,8 +121,8 @@ pub mod code {
     pub const CHAT_RATE_LIMIT: &str = "SW0831";
     /// A chat visitor's callback request is refused.
     pub const CHAT_CALLBACK: &str = "SW0832";
-    /// A chat visitor's picture is refused.
-    pub const CHAT_PICTURE: &str = "SW1200";
+    /// A chat visitor's image is refused.
+    pub const CHAT_IMAGE: &str = "SW1200";
     /// A supervised task has panicked.
     pub const TASK_CRASHED: &str = "SW0130";
     /// A disk error stopped the store; the process exits so that it is restarted.

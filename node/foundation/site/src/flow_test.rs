@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_model::ids::HoursName;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::{Script, Target};
 use strowger_platform::operator_error::{OperatorError, code};
 
@@ -163,9 +163,9 @@ impl SiteReader<'_> {
         let FlowTest { start, expected, caller, open_hours, lookup_result } = test;
         let is_open = |hours: &HoursName| open_hours.contains(hours);
         let lookup = |_: &SimulatedLookup| match &lookup_result {
-            Some(found) if found.is_empty() => MenuAnswer::NotFound,
-            Some(found) => MenuAnswer::Found(found.clone()),
-            None => MenuAnswer::NoInput,
+            Some(found) if found.is_empty() => IvrInput::NotFound,
+            Some(found) => IvrInput::Found(found.clone()),
+            None => IvrInput::NoInput,
         };
         let simulation = simulate(&self.parsed.site, start?, caller, (&is_open, &lookup));
         if simulation.destination == expected {

@@ -10,7 +10,7 @@ use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
 use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecureDtmfLookupRequest, SecureDtmfVerdict};
-use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
+use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, IvrInput, ScriptRun};
 use strowger_model::site::{Script, Site, Target};
 
 /// Finds a menu or flow by name, with an optional `menu:` or `flow:` prefix. Menus take precedence.
@@ -33,7 +33,7 @@ pub enum SimulatedLookup {
     SecureDtmf(SecureDtmfLookupRequest),
 }
 
-pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> MenuAnswer;
+pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> IvrInput;
 
 #[derive(Clone, Debug, Default)]
 pub struct SimulatedCaller {
@@ -107,12 +107,12 @@ pub fn simulate(
         let (after, has_spoken) = simulate_recording(&mut run, outcome.next, caller.is_silent, (site, is_open));
         next = after;
         let (input, invalid) = match answer {
-            MenuAnswer::NoInput if has_spoken => (Some("speaks".to_owned()), false),
-            MenuAnswer::NoInput | MenuAnswer::NotFound => (None, false),
-            MenuAnswer::Digit(key) => (Some(key.as_char().to_string()), !is_accepted),
-            MenuAnswer::Digits(digits) => (Some(digits), !is_accepted),
-            MenuAnswer::Code { is_valid } => (Some("secret".to_owned()), !is_valid),
-            MenuAnswer::Found(_) | MenuAnswer::Unchecked => (Some("secret".to_owned()), false),
+            IvrInput::NoInput if has_spoken => (Some("speaks".to_owned()), false),
+            IvrInput::NoInput | IvrInput::NotFound => (None, false),
+            IvrInput::Digit(key) => (Some(key.as_char().to_string()), !is_accepted),
+            IvrInput::Digits(digits) => (Some(digits), !is_accepted),
+            IvrInput::Code { is_valid } => (Some("secret".to_owned()), !is_valid),
+            IvrInput::Found(_) | IvrInput::Unchecked => (Some("secret".to_owned()), false),
         };
         steps.push(api::FlowTestStep {
             ivr,
@@ -185,7 +185,7 @@ fn simulate_recording(
     let mut has_spoken = false;
     while next == IvrAction::Record {
         let outcome = if run.record_phase == RecordPhase::Playback {
-            run.handle_input(site, is_open, &MenuAnswer::NoInput)
+            run.handle_input(site, is_open, &IvrInput::NoInput)
         } else if is_silent {
             run.finish_recording(site, is_open, RecordResult::Empty)
         } else {
@@ -198,15 +198,13 @@ fn simulate_recording(
 }
 
 /// The trace entry for a lookup.
-fn lookup_step(script: &Script, query: &str, answer: &MenuAnswer) -> api::FlowTestStep {
+fn lookup_step(script: &Script, query: &str, answer: &IvrInput) -> api::FlowTestStep {
     let outcome = match answer {
-        MenuAnswer::Found(_) => "found",
-        MenuAnswer::NotFound => "unknown",
-        MenuAnswer::NoInput
-        | MenuAnswer::Digit(_)
-        | MenuAnswer::Digits(_)
-        | MenuAnswer::Code { .. }
-        | MenuAnswer::Unchecked => "no answer",
+        IvrInput::Found(_) => "found",
+        IvrInput::NotFound => "unknown",
+        IvrInput::NoInput | IvrInput::Digit(_) | IvrInput::Digits(_) | IvrInput::Code { .. } | IvrInput::Unchecked => {
+            "no answer"
+        }
     };
     api::FlowTestStep {
         ivr: script.to_string(),
@@ -221,9 +219,9 @@ fn validate_secure_digits(
     (script, expected): (&Script, &ExpectedInput),
     digits: &SecretDigits,
     lookup: LookupFn<'_>,
-) -> (MenuAnswer, Option<api::FlowTestStep>) {
+) -> (IvrInput, Option<api::FlowTestStep>) {
     let ExpectedInput::SecureDtmf(check) = expected else {
-        return (MenuAnswer::Unchecked, None);
+        return (IvrInput::Unchecked, None);
     };
     match check.validate(digits) {
         SecureDtmfVerdict::Final(answer) => (answer, None),
@@ -253,7 +251,7 @@ fn collect_input<'k>(
         }
         answer = answer.or_else(|| collector.on_timeout(expected));
     }
-    answer.unwrap_or(CollectedInput::Answer(MenuAnswer::NoInput))
+    answer.unwrap_or(CollectedInput::Answer(IvrInput::NoInput))
 }
 
 #[cfg(test)]
@@ -339,9 +337,9 @@ steps = [
                 SimulatedLookup::SecureDtmf(request) => request.key.reveal(),
             };
             match key {
-                "+491" | "+491/4711" => MenuAnswer::Found([("state".to_owned(), "sent".to_owned())].into()),
-                "+492" | "+492/4711" => MenuAnswer::NoInput,
-                _ => MenuAnswer::NotFound,
+                "+491" | "+491/4711" => IvrInput::Found([("state".to_owned(), "sent".to_owned())].into()),
+                "+492" | "+492/4711" => IvrInput::NoInput,
+                _ => IvrInput::NotFound,
             }
         };
         let (number, keys) = keys.split_once(' ').unwrap_or(("", keys));

@@ -86,13 +86,13 @@ pub const CHAT_FRAME_BYTES: usize = 64 << 10;
 /// Concurrent attachment downloads by chat visitors, per node. Each holds an attachment in memory.
 pub const CHAT_DOWNLOADS: usize = 8;
 
-/// Maximum size of a picture from a chat visitor: enough for a smartphone photo.
-pub const CHAT_PICTURE_BYTES: usize = 10 << 20;
+/// Maximum size of an image from a chat visitor: enough for a smartphone photo.
+pub const CHAT_IMAGE_BYTES: usize = 10 << 20;
 
 /// Uploads per client address and node, which bounds the disk space that one address can take.
-pub const CHAT_PICTURES_PER_HOUR: u32 = 30;
+pub const CHAT_IMAGES_PER_HOUR: u32 = 30;
 
-/// Upload timeout: enough for the largest picture at 1 Mbit/s.
+/// Upload timeout: enough for the largest image at 1 Mbit/s.
 pub const CHAT_UPLOAD_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A visitor's page URL is truncated to this length, since every node holds it in memory.

@@ -158,7 +158,7 @@ impl ApiError {
             code::USER_CHANGED | code::LAST_ADMIN => StatusCode::CONFLICT,
             code::IDEMPOTENCY_KEY_REUSED => StatusCode::UNPROCESSABLE_ENTITY,
             code::ATTACHMENT_LOST | code::IDEMPOTENT_RESPONSE_GONE => StatusCode::GONE,
-            code::CHAT_PICTURE => StatusCode::BAD_REQUEST,
+            code::CHAT_IMAGE => StatusCode::BAD_REQUEST,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,

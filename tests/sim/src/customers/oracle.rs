@@ -86,7 +86,7 @@ impl World {
                 && self.arrived.insert(call.id, call.id.index()).is_none()
                 && status != PredictiveCallStatus::Reserved
             {
-                self.count("surplus calls");
+                self.count("overdial calls");
             }
         }
         self.check_carrier(state);

@@ -103,7 +103,7 @@ fn random_faults_violate_no_property() {
         "sales leads",
         "imports undone",
         "pacing rounds",
-        "surplus calls",
+        "overdial calls",
         "erasures verified",
         "upgrades",
     ] {

@@ -1,4 +1,4 @@
-//! The dialer over SIP: preview dialling, surplus calls (those dialled beyond the number of free agents), abandoned
+//! The dialer over SIP: preview dialling, overdial calls (those dialled beyond the number of free agents), abandoned
 //! calls, blending, and a node failure.
 
 mod campaign_operations;
@@ -52,7 +52,7 @@ fn wait_for_campaign(cluster: &Cluster, what: &str, predicate: impl Fn(&Value) -
 }
 
 #[test]
-fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
+fn overdial_calls_reach_an_agent_or_the_opt_out_offer() {
     let cluster = Cluster::single("dialer.toml");
     let agents = [1, 2, 3].map(|n| phone(&cluster, n));
     for agent in &agents {
@@ -68,7 +68,7 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     agents.iter().for_each(auto_answer);
     run(&cluster, &["agent", "pause", "a3"]);
     import(&cluster, "offer", 9..11);
-    wait_for_campaign(&cluster, "two surplus calls ring", |campaign| campaign["dialer"]["ringing"] == 2);
+    wait_for_campaign(&cluster, "two overdial calls ring", |campaign| campaign["dialer"]["ringing"] == 2);
     let [served, abandoned] = [0, 1].map(|n| carrier.incoming(n, DEADLINE).expect("the campaign dials"));
     assert_eq!(served.peer_message().user("From"), "4008");
     run(&cluster, &["agent", "pause", "a2"]);
@@ -147,10 +147,10 @@ fn pacing_node_failure_loses_and_duplicates_no_leads() {
         for (n, call) in calls.iter().enumerate() {
             act_as_callee(n, call);
         }
-        let is_surplus_on_node = |call: &Value| {
+        let is_overdial_on_node = |call: &Value| {
             call["from"] == "4008" && call["state"] == "ringing" && node_number(&call["node"]) == Some(node)
         };
-        if !is_killed && calls.len() > LEADS / 2 && api.list("/v1/calls")?.iter().any(is_surplus_on_node) {
+        if !is_killed && calls.len() > LEADS / 2 && api.list("/v1/calls")?.iter().any(is_overdial_on_node) {
             cluster.kill(node);
             is_killed = true;
         }

@@ -8,7 +8,7 @@ use strowger_model::call::stage::{Ivr, Stage, VoiceCapture};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::{CallId, HoursName, LegId, RecordingId};
 use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
-use strowger_model::ivr::flow::{IvrTransition, MenuAnswer};
+use strowger_model::ivr::flow::{IvrInput, IvrTransition};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::voicemail::prompts::VoicemailPrompt;
@@ -25,7 +25,7 @@ impl StageHandler for Ivr {
 }
 
 impl Engine {
-    pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) {
+    pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &IvrInput) {
         let is_handled = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
             || self.handle_voicemail_input(id, (leg, prompt), answer);
         if is_handled {
@@ -58,13 +58,13 @@ impl Engine {
         }
         if let Some(lookup) = pending_lookup {
             let outcome = match answer {
-                MenuAnswer::Found(_) => "found",
-                MenuAnswer::NotFound => "unknown",
-                MenuAnswer::NoInput
-                | MenuAnswer::Digit(_)
-                | MenuAnswer::Digits(_)
-                | MenuAnswer::Code { .. }
-                | MenuAnswer::Unchecked => "no_answer",
+                IvrInput::Found(_) => "found",
+                IvrInput::NotFound => "unknown",
+                IvrInput::NoInput
+                | IvrInput::Digit(_)
+                | IvrInput::Digits(_)
+                | IvrInput::Code { .. }
+                | IvrInput::Unchecked => "no_answer",
             };
             let fields = [("look_up", Value::from(lookup)), ("outcome", outcome.into())];
             self.event("call.looked_up", id, fields);
@@ -88,7 +88,7 @@ impl Engine {
     }
 
     /// Handles input or a timeout at a voicemail prompt. Returns false if the call is not in voicemail.
-    fn handle_voicemail_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) -> bool {
+    fn handle_voicemail_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &IvrInput) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
             return false;
@@ -136,7 +136,7 @@ impl Engine {
                 self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Silent]);
             }
             Some(Stage::VoicemailRetrieval(retrieval)) => self.announce_greeting_result(id, retrieval, is_replicated),
-            Some(Stage::Ivr(ivr)) => self.spoken_answer_replicated(id, *ivr, is_silent),
+            Some(Stage::Ivr(ivr)) => self.recorded_answer_replicated(id, *ivr, is_silent),
             _ => {}
         }
     }
@@ -149,20 +149,20 @@ impl Engine {
             Some((capture, _)) if capture.is_done => {
                 self.audio_replicated(id, capture.recording.recording, (false, false));
             }
-            Some((_, prompt)) => self.handle_menu_input(id, prompt, &MenuAnswer::NoInput),
+            Some((_, prompt)) => self.handle_menu_input(id, prompt, &IvrInput::NoInput),
             None => {}
         }
     }
 
     /// A spoken answer has been replicated, or replication timed out. A silent recording is discarded and counts as no
     /// input.
-    fn spoken_answer_replicated(&mut self, id: CallId, ivr: Ivr, is_silent: bool) {
-        let Some(spoken) = &ivr.recording else {
+    fn recorded_answer_replicated(&mut self, id: CallId, ivr: Ivr, is_silent: bool) {
+        let Some(recorded) = &ivr.recording else {
             return;
         };
-        let result = if is_silent { RecordResult::Empty } else { RecordResult::Saved(spoken.recording()) };
-        if is_silent && let Some(spoken) = self.take_spoken_answer(id) {
-            self.discard_spoken_answer(&spoken);
+        let result = if is_silent { RecordResult::Empty } else { RecordResult::Saved(recorded.recording()) };
+        if is_silent && let Some(recorded) = self.take_recorded_answer(id) {
+            self.discard_recorded_answer(&recorded);
         }
         let mut run = ivr.run;
         let next = self.finish_record_step(id, &mut run, result);

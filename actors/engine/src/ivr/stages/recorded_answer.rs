@@ -25,33 +25,33 @@ impl Engine {
         mut run: ScriptRun,
         next: IvrAction,
     ) -> (ScriptRun, IvrAction, Option<RecordedAnswer>) {
-        let previous = self.take_spoken_answer(id);
+        let previous = self.take_recorded_answer(id);
         let stays_in_step = matches!(next, IvrAction::Play | IvrAction::Record);
         let phase = if stays_in_step { run.record_phase } else { RecordPhase::Prompting };
         let result = match (phase, previous) {
             (RecordPhase::Prompting, previous) => {
-                if let Some(spoken) = previous {
-                    self.commit_spoken_answer(id, spoken);
+                if let Some(recorded) = previous {
+                    self.commit_recorded_answer(id, recorded);
                 }
                 return (run, next, None);
             }
             // A digit other than # was pressed.
-            (RecordPhase::Recording, Some(spoken)) if !spoken.capture.is_done => {
-                return (run, next, Some(spoken));
+            (RecordPhase::Recording, Some(recorded)) if !recorded.capture.is_done => {
+                return (run, next, Some(recorded));
             }
             (RecordPhase::Recording, previous) => {
-                if let Some(spoken) = previous {
-                    self.discard_spoken_answer(&spoken);
-                    run.values.remove(&spoken.into);
+                if let Some(recorded) = previous {
+                    self.discard_recorded_answer(&recorded);
+                    run.values.remove(&recorded.into);
                 }
-                match self.start_spoken_answer(id, &run) {
-                    Some(spoken) => return (run, next, Some(spoken)),
+                match self.start_recorded_answer(id, &run) {
+                    Some(recorded) => return (run, next, Some(recorded)),
                     None => RecordResult::StorageFull,
                 }
             }
             (RecordPhase::Saving, previous) => {
-                match previous.and_then(|spoken| self.finish_spoken_answer(id, spoken)) {
-                    Some(spoken) => return (run, next, Some(spoken)),
+                match previous.and_then(|recorded| self.finish_recorded_answer(id, recorded)) {
+                    Some(recorded) => return (run, next, Some(recorded)),
                     None => RecordResult::Empty,
                 }
             }
@@ -75,7 +75,7 @@ impl Engine {
     }
 
     /// Takes the spoken answer out of the call row.
-    pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<RecordedAnswer> {
+    pub(crate) fn take_recorded_answer(&mut self, id: CallId) -> Option<RecordedAnswer> {
         self.state.calls.get(&id)?.ivr()?.recording.as_ref()?;
         match &mut self.state.calls.get_mut(&id)?.stage {
             Stage::Ivr(ivr) => ivr.recording.take(),
@@ -98,7 +98,7 @@ impl Engine {
     }
 
     /// Starts recording. Returns `None` if the quota or storage is exhausted.
-    fn start_spoken_answer(&mut self, id: CallId, run: &ScriptRun) -> Option<RecordedAnswer> {
+    fn start_recorded_answer(&mut self, id: CallId, run: &ScriptRun) -> Option<RecordedAnswer> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant).cloned()?;
         let step = run.record_step(&site)?;
@@ -107,84 +107,84 @@ impl Engine {
         }
         let (now, recording) = (self.state.meta.now, RecordingId(self.mint_id()));
         let until = now.plus(step.max_duration_ms);
-        let spoken = RecordedAnswer {
+        let recorded = RecordedAnswer {
             into: step.into.clone(),
             owner: step.owner.clone(),
             capture: VoiceCapture { recording: CallerRecording { recording, since: now }, is_done: false, until },
             silence_ms: step.wait_ms,
             quota_ms: step.max_duration_ms,
         };
-        self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_add(spoken.quota_ms);
-        let row = spoken.row(self.state.calls.get(&id)?, None);
+        self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_add(recorded.quota_ms);
+        let row = recorded.row(self.state.calls.get(&id)?, None);
         self.state.batch.recordings.push(row);
         self.state.set_deadline(until, Deadline::Call(id));
-        Some(spoken)
+        Some(recorded)
     }
 
     /// Stops recording; the caller then waits for replication. Returns `None` if the recording is too short to keep.
-    fn finish_spoken_answer(&mut self, id: CallId, spoken: RecordedAnswer) -> Option<RecordedAnswer> {
-        if spoken.capture.is_done {
-            return Some(spoken);
+    fn finish_recorded_answer(&mut self, id: CallId, recorded: RecordedAnswer) -> Option<RecordedAnswer> {
+        if recorded.capture.is_done {
+            return Some(recorded);
         }
         let now = self.state.meta.now;
-        let duration_ms = now.since(spoken.capture.recording.since);
+        let duration_ms = now.since(recorded.capture.recording.since);
         if duration_ms < limits::RECORDED_ANSWER_MS_MIN {
-            self.discard_spoken_answer(&spoken);
+            self.discard_recorded_answer(&recorded);
             return None;
         }
-        self.release_flow_recording_quota(spoken.quota_ms);
+        self.release_flow_recording_quota(recorded.quota_ms);
         self.state.meta.ivr_recording_ms = self.state.meta.ivr_recording_ms.saturating_add(duration_ms);
         let until = now.plus(limits::MESSAGE_SAVE_TIMEOUT_MS);
         self.state.set_deadline(until, Deadline::Call(id));
-        let spoken = RecordedAnswer {
-            capture: VoiceCapture { is_done: true, until, ..spoken.capture },
+        let recorded = RecordedAnswer {
+            capture: VoiceCapture { is_done: true, until, ..recorded.capture },
             quota_ms: duration_ms,
-            ..spoken
+            ..recorded
         };
-        let row = spoken.row(self.state.calls.get(&id)?, Some(now));
+        let row = recorded.row(self.state.calls.get(&id)?, Some(now));
         self.state.batch.recordings.push(row);
-        Some(spoken)
+        Some(recorded)
     }
 
-    pub(crate) fn discard_spoken_answer(&mut self, spoken: &RecordedAnswer) {
-        self.state.batch.discarded_recordings.push(spoken.recording());
-        self.release_flow_recording_quota(spoken.quota_ms);
+    pub(crate) fn discard_recorded_answer(&mut self, recorded: &RecordedAnswer) {
+        self.state.batch.discarded_recordings.push(recorded.recording());
+        self.release_flow_recording_quota(recorded.quota_ms);
     }
 
     /// Saves the partial recording when a call ends during a `record` step.
-    pub(crate) fn stop_spoken_answer(&mut self, id: CallId) {
-        if let Some(spoken) = self.take_spoken_answer(id) {
-            self.commit_spoken_answer(id, spoken);
+    pub(crate) fn stop_recorded_answer(&mut self, id: CallId) {
+        if let Some(recorded) = self.take_recorded_answer(id) {
+            self.commit_recorded_answer(id, recorded);
         }
     }
 
     /// Commits the recording when the caller leaves the step: the CDR references it, and its mailbox, if any, receives
     /// a message. If the mailbox has filled up, the recording stays with the call only.
-    fn commit_spoken_answer(&mut self, id: CallId, spoken: RecordedAnswer) {
+    fn commit_recorded_answer(&mut self, id: CallId, recorded: RecordedAnswer) {
         // If the caller finished the recording, its step has already checked it for silence.
-        let awaits_silence_check = !spoken.capture.is_done && self.has_level(3);
-        let Some(spoken) = self.finish_spoken_answer(id, spoken) else {
+        let awaits_silence_check = !recorded.capture.is_done && self.has_level(3);
+        let Some(recorded) = self.finish_recorded_answer(id, recorded) else {
             return;
         };
-        let recording = spoken.recording();
+        let recording = recorded.recording();
         let survey = self.state.calls.get_mut(&id).and_then(|call| call.survey.as_mut());
         if let Some(survey) = survey.filter(|survey| !survey.is_over) {
             let answers = &mut survey.answers;
-            answers.insert(spoken.into.clone(), recording.to_string());
+            answers.insert(recorded.into.clone(), recording.to_string());
         }
-        self.store_spoken_response(id, &spoken.into, recording.to_string());
+        self.store_recorded_response(id, &recorded.into, recording.to_string());
         self.record_menu_choice(id, recording.to_string());
-        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) = (&spoken.owner, self.state.calls.get(&id)) else {
+        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) = (&recorded.owner, self.state.calls.get(&id)) else {
             return;
         };
-        let since = spoken.capture.recording.since;
+        let since = recorded.capture.recording.since;
         let message = VoicemailRow {
-            ended_at: Some(since.plus(spoken.quota_ms)),
+            ended_at: Some(since.plus(recorded.quota_ms)),
             awaits_silence_check,
             ..self.new_voicemail(call, recording, mailbox, since)
         };
         if self.store_voicemail(message) {
-            self.release_flow_recording_quota(spoken.quota_ms);
+            self.release_flow_recording_quota(recorded.quota_ms);
         }
     }
 

@@ -14,7 +14,7 @@ use strowger_model::command::Rejection;
 use strowger_model::deadline::Deadline;
 use strowger_model::desktop::notes::{SecureDtmfCapture, SecureDtmfOutcome};
 use strowger_model::ids::{AgentId, CallId, LegId, TenantId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::time::TimeMs;
@@ -144,7 +144,7 @@ impl Engine {
         &mut self,
         id: CallId,
         (leg, prompt): (LegId, u32),
-        answer: &MenuAnswer,
+        answer: &IvrInput,
     ) -> bool {
         let call = self.state.calls.get(&id);
         let Some((call, capture)) = call.and_then(|call| Some((call, call.secure_dtmf()?))) else {
@@ -155,13 +155,12 @@ impl Engine {
             return true;
         }
         let outcome = match answer {
-            MenuAnswer::Code { is_valid: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
-            MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
-            MenuAnswer::NoInput => SecureDtmfOutcome::Missing,
-            MenuAnswer::Code { is_valid: false }
-            | MenuAnswer::Digit(_)
-            | MenuAnswer::Digits(_)
-            | MenuAnswer::NotFound => SecureDtmfOutcome::Invalid,
+            IvrInput::Code { is_valid: true } | IvrInput::Found(_) => SecureDtmfOutcome::Valid,
+            IvrInput::Unchecked => SecureDtmfOutcome::Unchecked,
+            IvrInput::NoInput => SecureDtmfOutcome::Missing,
+            IvrInput::Code { is_valid: false } | IvrInput::Digit(_) | IvrInput::Digits(_) | IvrInput::NotFound => {
+                SecureDtmfOutcome::Invalid
+            }
         };
         // Re-entering digits that could not be checked would not help.
         let is_retryable = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);

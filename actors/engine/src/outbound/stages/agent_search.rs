@@ -1,4 +1,4 @@
-//! Finds an agent for the callee of a surplus call. It runs before the ACD, because a callee cannot wait.
+//! Finds an agent for the callee of an overdial call. It runs before the ACD, because a callee cannot wait.
 
 use strowger_model::call::stage::{AwaitingAgent, Stage};
 use strowger_model::call::{CallRow, LegRole};

@@ -1,4 +1,4 @@
-//! The callee of a surplus call has answered, and waits for an agent's phone to answer.
+//! The callee of an overdial call has answered, and waits for an agent's phone to answer.
 //!
 //! The agent then becomes the caller, so that transfers, recording, wrap-up and statistics treat it as a progressive
 //! call.
@@ -66,7 +66,7 @@ impl Engine {
         call.leg_mut(agent_leg.id)?.role = LegRole::Caller;
         // The first leg is the caller's.
         call.legs.sort_by_key(|leg| leg.id != agent_leg.id);
-        self.campaign_row_mut(&key).dialer.surplus.remove(&id);
+        self.campaign_row_mut(&key).dialer.overdial.remove(&id);
         self.state.batch.tasks.connected.push(id);
         self.set_pacing_result(id, PredictiveCallStatus::Connected);
         self.track_outbound_call(id);

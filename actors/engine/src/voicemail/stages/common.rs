@@ -8,7 +8,7 @@ use strowger_model::call::CallRow;
 use strowger_model::call::stage::VoiceCapture;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, MailboxName, RecordingId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::time::TimeMs;
 use strowger_model::voicemail::mailbox::{CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow};
@@ -37,8 +37,8 @@ pub(crate) enum RecordTransition<S> {
 }
 
 /// Whether the input is a digit other than #, which does not stop the recording.
-fn continues_recording(answer: &MenuAnswer) -> bool {
-    matches!(answer, MenuAnswer::Digit(key) if key.as_char() != END)
+fn continues_recording(answer: &IvrInput) -> bool {
+    matches!(answer, IvrInput::Digit(key) if key.as_char() != END)
 }
 
 impl Engine {
@@ -53,7 +53,7 @@ impl Engine {
         &mut self,
         id: CallId,
         (stage, capture): (S, VoiceCapture),
-        answer: &MenuAnswer,
+        answer: &IvrInput,
     ) -> RecordTransition<S> {
         if capture.is_done {
             return RecordTransition::Replicating;
@@ -149,7 +149,7 @@ impl Engine {
 
     /// Stops recording at the end of a call. A partial message is kept, but a greeting only if it is complete.
     pub(crate) fn stop_mailbox_recording(&mut self, id: CallId) {
-        self.stop_spoken_answer(id);
+        self.stop_recorded_answer(id);
         self.finish_greeting(id, true);
         let Some(key) = self.recording_voicemail_key(id) else {
             return;

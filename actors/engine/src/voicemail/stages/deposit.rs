@@ -3,7 +3,7 @@
 use strowger_model::call::stage::{DepositStep, Stage, VoiceCapture, VoicemailDeposit};
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::{CallId, MailboxName};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::Script;
 use strowger_model::voicemail::mailbox::{GreetingKind, MailboxAudio};
 use strowger_model::voicemail::prompts::VoicemailPrompt;
@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn handle_deposit_input(&mut self, id: CallId, deposit: VoicemailDeposit, answer: &MenuAnswer) {
+    pub(crate) fn handle_deposit_input(&mut self, id: CallId, deposit: VoicemailDeposit, answer: &IvrInput) {
         match deposit.step {
             // The mailbox may have filled up during the greeting.
             DepositStep::Greeting if !self.accepts_voicemail_from(id, &deposit.mailbox) => {

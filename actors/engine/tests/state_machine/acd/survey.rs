@@ -7,7 +7,7 @@ use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::Observation;
 use strowger_model::crm::Interaction;
 use strowger_model::ids::{AgentId, BlobId, CallId, CustomerId, InteractionId, LegId, QueueName};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::{CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, Prompt, Target};
 
 use crate::harness::{World, site};
@@ -63,7 +63,7 @@ fn enter_digit(world: &mut World, call: CallId, digit: &str) {
     let answered = Observation::MenuAnswered {
         leg: row.caller().expect("a caller leg").id,
         prompt: row.ivr().expect("the call is in the IVR").run.prompt,
-        answer: MenuAnswer::Digits(digit.to_string()),
+        answer: IvrInput::Digits(digit.to_string()),
     };
     world.observe(call, vec![answered]);
     world.run();

@@ -253,7 +253,7 @@ fn dialled_customer_is_not_a_repeat_caller() {
         world.advance(60_000);
     }
     let sales = world.queue_stats("sales");
-    assert_eq!((sales.answered, sales.called_again), (2, 0));
+    assert_eq!((sales.answered, sales.repeat_calls), (2, 0));
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn repeat_call_counts_once_against_first_call_resolution() {
     for (from, repeats) in [("1005", 0), ("1006", 0), ("1005", 1), ("1005", 2)] {
         let call = serve_call(&mut world, from);
         for counters in [world.queue_stats("support"), world.agent_stats("bob")] {
-            assert_eq!(counters.called_again, repeats, "{from}");
+            assert_eq!(counters.repeat_calls, repeats, "{from}");
         }
         let cdr = world.cdr(call);
         let recorded = cdr.counted.iter().find(|event| event.event == StatsEvent::RepeatCall);
@@ -38,12 +38,12 @@ fn repeat_call_counts_once_against_first_call_resolution() {
     for repeats in [3, 3] {
         let call = world.call("1005", "4008");
         world.caller_hangs_up(call);
-        assert_eq!(world.queue_stats("support").called_again, repeats);
+        assert_eq!(world.queue_stats("support").repeat_calls, repeats);
     }
     world.check_every = 0;
     world.advance(FCR_WINDOW_MS + DAY_MS);
     world.call("1006", "4008");
-    assert_eq!(world.queue_stats("support").called_again, 3, "outside the FCR window");
+    assert_eq!(world.queue_stats("support").repeat_calls, 3, "outside the FCR window");
 }
 
 /// The support queue and its number belong to a client.

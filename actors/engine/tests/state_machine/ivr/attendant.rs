@@ -2,7 +2,7 @@
 
 use strowger_model::ids::{CallId, Extension, MenuName};
 use strowger_model::ivr::announcement::{Announcement, DtmfDigit};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::ivr::tts_template::SpokenPart;
 use strowger_model::site::{ClientSpec, DirectoryStep, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, NamePart, Site};
@@ -67,7 +67,7 @@ fn direct_dial_reaches_only_permitted_extensions() {
     for digits in ["0301234", "112", "701", "800", "900", "4009", "*97", "*8", "*1001", "1002", "1090"] {
         for from in ["+4930555", "1001"] {
             let call = world.call(from, "5000");
-            answer_prompt(&mut world, call, 1, MenuAnswer::Digits(digits.into()));
+            answer_prompt(&mut world, call, 1, IvrInput::Digits(digits.into()));
             assert_eq!(notice(&world, call), Some(Announcement::InvalidExtension), "{digits}");
             assert_eq!(world.row(call).legs.len(), 1);
             world.caller_hangs_up(call);
@@ -85,8 +85,8 @@ fn direct_dial_resumes_or_restarts_after_failover() {
     let mut world = world(site);
     let call = world.call("+4930555", "5000");
     let expected_input = world.state(|state| state.expected_input(&state.calls[&call])).expect("a menu");
-    let extension = |number: &str| MenuAnswer::Digits(number.into());
-    let option = |digit| MenuAnswer::Digit(DtmfDigit::parse(digit).expect("a digit"));
+    let extension = |number: &str| IvrInput::Digits(number.into());
+    let option = |digit| IvrInput::Digit(DtmfDigit::parse(digit).expect("a digit"));
     for (collected, digits, expected) in [
         ("10", "02", extension("1002")),
         ("10", "1002", extension("1002")),

@@ -4,7 +4,7 @@
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::Observation;
 use strowger_model::ids::{CallId, MailboxName};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupSource, LookupSpec, LookupStep, MailboxOwner,
@@ -14,7 +14,7 @@ use strowger_model::voicemail::mailbox::MailboxAudio;
 
 use crate::harness::World;
 use crate::ivr::menu::{audio_prompt, flow, number};
-use crate::ivr::spoken_answers::{answer_current_prompt, record_step};
+use crate::ivr::recorded_answers::{answer_current_prompt, record_step};
 use crate::pbx::consult::dial_in_call;
 use crate::pbx::transfer::hang_up;
 use crate::site::site;
@@ -73,7 +73,7 @@ fn caller_audio(world: &World, call: CallId) -> Audio {
 }
 
 fn finish_prompt(world: &mut World, call: CallId) {
-    answer_current_prompt(world, call, MenuAnswer::NoInput);
+    answer_current_prompt(world, call, IvrInput::NoInput);
 }
 
 fn start_voicemail(world: &mut World) -> CallId {

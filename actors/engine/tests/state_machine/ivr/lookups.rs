@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use strowger_model::call::ObservedLegState;
 use strowger_model::command::{Command, Reply, SiteApply};
 use strowger_model::ids::{CallId, FlowName, LookupName};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::keys::{lookup_secret, secret_key};
 use strowger_model::ports::{RowsRead, Table};
@@ -63,10 +63,10 @@ fn lookup_site() -> Site {
     site
 }
 
-fn found(state: &str) -> MenuAnswer {
+fn found(state: &str) -> IvrInput {
     let fields = [("state", state), ("password", "precious")];
     let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    MenuAnswer::Found(BTreeMap::from(fields))
+    IvrInput::Found(BTreeMap::from(fields))
 }
 
 /// The call's pending lookup request, and the prompt number that its answer must carry.
@@ -82,8 +82,8 @@ fn lookup_result_routes_the_call() {
     for (answer, expected) in [
         (found("sent"), "queue support"),
         (found("lost"), "extension 1001"),
-        (MenuAnswer::NotFound, "extension 1002"),
-        (MenuAnswer::NoInput, "queue sales"),
+        (IvrInput::NotFound, "extension 1002"),
+        (IvrInput::NoInput, "queue sales"),
     ] {
         let mut world = world(lookup_site());
         let call = world.call("+4930555", "5002");
@@ -139,13 +139,13 @@ fn only_configured_fields_are_stored_on_the_call() {
     assert_eq!(pending_lookup(&world, call).0.key, "lost");
     // A result that lacks a field clears the value from the previous lookup.
     let (_, prompt) = pending_lookup(&world, call);
-    answer_prompt(&mut world, call, prompt, MenuAnswer::Found(BTreeMap::new()));
+    answer_prompt(&mut world, call, prompt, IvrInput::Found(BTreeMap::new()));
     assert_eq!(destination(&world, call), "extension 1001");
 }
 
 #[test]
 fn failed_lookup_clears_previous_values() {
-    for failure in [MenuAnswer::NotFound, MenuAnswer::NoInput] {
+    for failure in [IvrInput::NotFound, IvrInput::NoInput] {
         let mut site = lookup_site();
         let exit = FlowStep::Go(IvrTarget::To(extension("1001")));
         let steps = vec![if_sent(), exit];

@@ -5,7 +5,7 @@ use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Action, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId, Extension, FlowName, MenuName, QueueName};
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_model::limits;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
@@ -116,7 +116,7 @@ fn current_prompt(world: &World, call: CallId) -> u8 {
     ivr.prompt.0[0]
 }
 
-pub fn answer_prompt(world: &mut World, call: CallId, prompt: u32, answer: MenuAnswer) {
+pub fn answer_prompt(world: &mut World, call: CallId, prompt: u32, answer: IvrInput) {
     let leg = world.row(call).caller().expect("there is a caller").id;
     let answered = Observation::MenuAnswered { leg, prompt, answer };
     world.observe(call, vec![answered]);
@@ -301,7 +301,7 @@ fn answer_to_a_stale_prompt_is_ignored() {
     let mut world = world(menu_site());
     let call = world.call("+4930555", "5000");
     enter_digits(&mut world, call, "9");
-    let answer = DtmfDigit::parse('1').map(MenuAnswer::Digit).expect("valid DTMF digit");
+    let answer = DtmfDigit::parse('1').map(IvrInput::Digit).expect("valid DTMF digit");
     answer_prompt(&mut world, call, 1, answer.clone());
     assert_eq!(current_prompt(&world, call), MENU);
     answer_prompt(&mut world, call, 2, answer);

@@ -5,6 +5,6 @@ mod bots;
 mod failover;
 mod lookups;
 pub(crate) mod menu;
+mod recorded_answers;
 pub(crate) mod secure_dtmf;
-mod spoken_answers;
 mod tts;

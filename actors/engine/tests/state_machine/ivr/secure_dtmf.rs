@@ -8,7 +8,7 @@ use strowger_model::desktop::notes::{SecureDtmfOutcome, WrapUpSummary};
 use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName};
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfVerdict;
-use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
 use strowger_model::limits;
 use strowger_model::site::{RecordRule, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 
@@ -74,7 +74,7 @@ fn capture_action(call: CallId, capture: Option<&str>) -> Action {
     Action::CaptureSecureDtmf { call, secret: capture.map(str::to_string), agent: Some(AgentId::from("amy")) }
 }
 
-fn answer_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
+fn answer_prompt(world: &mut World, call: CallId, answer: IvrInput) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("a prompt is active");
     let answered = Observation::MenuAnswered { leg: row.prompted_leg().expect("a prompt is active"), prompt, answer };
@@ -93,7 +93,7 @@ fn verdict(world: &World, call: CallId, digits: &str) -> SecureDtmfVerdict {
 
 fn enter_digits(world: &mut World, call: CallId, digits: &str) {
     let answer = match verdict(world, call, digits) {
-        _ if digits.is_empty() => MenuAnswer::NoInput,
+        _ if digits.is_empty() => IvrInput::NoInput,
         SecureDtmfVerdict::Final(answer) => answer,
         SecureDtmfVerdict::NeedsLookup(request) => panic!("unexpected lookup {request:?}"),
     };
@@ -152,12 +152,12 @@ fn secure_digits_are_verified_by_lookup() {
         Some(SecureDtmfLookup { lookup: "pins".into(), key: "{caller}/{digits}".to_string(), timeout_ms: 3_000 });
     let (mut world, call, _, amy) = connected_call(spec);
     for (answer, outcome) in [
-        (MenuAnswer::Code { is_valid: true }, SecureDtmfOutcome::Valid),
+        (IvrInput::Code { is_valid: true }, SecureDtmfOutcome::Valid),
         // No retry, since the lookup would time out again.
-        (MenuAnswer::Unchecked, SecureDtmfOutcome::Unchecked),
+        (IvrInput::Unchecked, SecureDtmfOutcome::Unchecked),
     ] {
         dial_in_call(&mut world, call, amy, CODE);
-        let wrong = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: false });
+        let wrong = SecureDtmfVerdict::Final(IvrInput::Code { is_valid: false });
         assert_eq!(verdict(&world, call, INVALID_CARD), wrong, "rejected without a lookup");
         match verdict(&world, call, VALID_CARD) {
             SecureDtmfVerdict::NeedsLookup(request) => {
@@ -205,7 +205,7 @@ fn capture_ends_on_cancel_or_hangup() {
         let late = Observation::MenuAnswered {
             leg: caller,
             prompt: prompt.expect("the caller was prompted").0,
-            answer: MenuAnswer::Code { is_valid: true },
+            answer: IvrInput::Code { is_valid: true },
         };
         world.observe(call, vec![late]);
         assert_eq!(world.call_state(call), "bridged", "{ended_by}");
@@ -251,7 +251,7 @@ fn result_tone_ends_after_a_timeout() {
     let answered = Observation::MenuAnswered {
         leg: row.prompted_leg().expect("the caller is prompted"),
         prompt: row.prompt().expect("the caller is prompted").0,
-        answer: MenuAnswer::Code { is_valid: true },
+        answer: IvrInput::Code { is_valid: true },
     };
     // The owner never reports the end of the tone.
     world.observe(call, vec![answered]);

@@ -5,7 +5,7 @@ use strowger_model::call::reconcile::Audio;
 use strowger_model::command::{Command, Dial, Observation, Reply};
 use strowger_model::ids::{BlobId, CallId, Extension};
 use strowger_model::ivr::announcement::Language;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::spoken_value::ValueKind;
 use strowger_model::ivr::tts_template::{SpokenPart, SpokenText, TextPart, TextSpec};
 use strowger_model::site::{
@@ -75,7 +75,7 @@ fn entered_digits_are_read_back_across_failover() {
     let mut world = World::with_site(tts_site());
     let call = world.call("+4930555", "5001");
     let leg = world.row(call).caller().expect("there is a caller").id;
-    let answer = MenuAnswer::Digits("0815".to_string());
+    let answer = IvrInput::Digits("0815".to_string());
     let answered = Observation::MenuAnswered { leg, prompt: 1, answer };
     world.observe(call, vec![answered]);
     world.run();

@@ -16,7 +16,7 @@ use strowger_model::call::join::OtherLeg;
 use strowger_model::call::reconcile::LegPhase;
 use strowger_model::command::{Action, Command, Dial, Observation, Reply, SiteApply};
 use strowger_model::ids::{AgentId, CallId, Extension, GroupName, HoursName, NodeId, QueueName};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes, Span};
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::pbx::parking::ParkSpec;
@@ -338,7 +338,7 @@ fn add_menus(site: &mut Site) {
 }
 
 /// Answers the call's active prompt, or returns `fallback` if there is none.
-fn answer_prompt_or(world: &World, call: CallId, answer: MenuAnswer, fallback: Observation) -> Observation {
+fn answer_prompt_or(world: &World, call: CallId, answer: IvrInput, fallback: Observation) -> Observation {
     let row = world.row(call);
     match (row.prompt(), row.prompted_leg()) {
         (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered { leg, prompt, answer },
@@ -454,7 +454,7 @@ fn apply_step(world: &mut World, step: &Step) {
             if let Some(call) = live_call(world, call) {
                 let leg = world.row(call).legs[0].id;
                 let observation = Observation::Confirmed { leg };
-                let observation = answer_prompt_or(world, call, MenuAnswer::NoInput, observation);
+                let observation = answer_prompt_or(world, call, IvrInput::NoInput, observation);
                 world.observe(call, vec![observation]);
             }
         }
@@ -464,7 +464,7 @@ fn apply_step(world: &mut World, step: &Step) {
                 let leg = legs.iter().find(|leg| leg.is_confirming()).unwrap_or(&legs[0]).id;
                 let digit = strowger_model::ivr::announcement::DtmfDigit::parse('1').expect("valid DTMF digit");
                 let pressed = Observation::Dtmf { leg, digit };
-                let pressed = answer_prompt_or(world, call, MenuAnswer::Digit(digit), pressed);
+                let pressed = answer_prompt_or(world, call, IvrInput::Digit(digit), pressed);
                 let digits = format!("*{}", 1 + world.index % 5);
                 let control = world.row(call).moderation().map(|_| Observation::Dialled { leg, digits });
                 world.observe(call, vec![pressed, control.unwrap_or(Observation::ModeratorPinEntered { leg })]);

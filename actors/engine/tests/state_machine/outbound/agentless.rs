@@ -10,7 +10,7 @@ use strowger_model::conversation::{
     ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId, SendResult, read,
 };
 use strowger_model::ids::{AccountId, BlobId, CallId, NodeId, TaskId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::operations::node_alarm::{MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm, Severity};
 use strowger_model::outbound::personalisation::TaskData;
 use strowger_model::outbound::response::{ResponseCounts, SurveyStatus};
@@ -84,7 +84,7 @@ fn answer(world: &mut World, call: CallId) {
 
 pub fn enter_digit(world: &mut World, call: CallId, digit: &str) {
     let (leg, prompt) = (customer_leg(world, call), world.row(call).prompts);
-    world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Digits(digit.to_owned()) }]);
+    world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: IvrInput::Digits(digit.to_owned()) }]);
     world.run();
 }
 

@@ -129,7 +129,7 @@ fn machine_outcome_and_its_reversal_adjust_the_counts() {
     });
     let (id, key) = (add(&mut world, NUMBERS[0]), (tenant(), "check".into()));
     let call = complete_call(&mut world);
-    assert_eq!(world.state(|state| state.surplus_budget(&key)), 0);
+    assert_eq!(world.state(|state| state.overdial_budget(&key)), 0);
     for (outcome, live_answers, state) in
         [(MACHINE_OUTCOME, 0, TaskState::Retry), (MACHINE_OUTCOME, 0, TaskState::Retry), ("order", 1, TaskState::Done)]
     {
@@ -140,7 +140,7 @@ fn machine_outcome_and_its_reversal_adjust_the_counts() {
         assert_eq!(task(&world, id).state, state);
     }
     world.advance(MINUTE);
-    assert_eq!(world.state(|state| state.surplus_budget(&key)), 1);
+    assert_eq!(world.state(|state| state.overdial_budget(&key)), 1);
 }
 
 #[test]

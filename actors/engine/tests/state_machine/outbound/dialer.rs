@@ -25,19 +25,19 @@ fn key() -> TenantKey<CampaignName> {
     (tenant(), "check".into())
 }
 
-/// Proposes a pacing plan with one call for each `reserved` agent, plus `surplus` calls that have no agent reserved.
+/// Proposes a pacing plan with one call for each `reserved` agent, plus `overdial` calls that have no agent reserved.
 /// Returns the calls that it started.
-fn run_pacing(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
+fn run_pacing(world: &mut World, overdial: usize, reserved: &[&str]) -> Vec<CallId> {
     let after = world.state(|state| state.campaigns[&key()].dialer.last_call);
     let reserved = reserved.iter().map(|agent| (*agent).into()).collect();
-    change(world, TaskChange::Pacing(PacingPlan { campaign: key().1, after, surplus, reserved }));
+    change(world, TaskChange::Pacing(PacingPlan { campaign: key().1, after, overdial, reserved }));
     world.state(|state| {
         let new = state.calls.values().filter(|call| call.task.is_some() && Some(call.id) > after);
         new.map(|call| call.id).collect()
     })
 }
 
-/// A predictive campaign with a 50 % abandon limit. Two calls have already been answered, which allows two surplus
+/// A predictive campaign with a 50 % abandon limit. Two calls have already been answered, which allows two overdial
 /// calls (calls dialled without a reserved agent).
 fn predictive_world() -> World {
     predictive_with_amd(false)
@@ -91,7 +91,7 @@ fn compliance_report(world: &World) -> ComplianceRow {
 }
 
 #[test]
-fn surplus_calls_belong_to_the_campaigns_queue() {
+fn overdial_calls_belong_to_the_campaigns_queue() {
     let mut world = predictive_world();
     add(&mut world, LEE);
     let call = run_pacing(&mut world, 1, &[])[0];
@@ -121,7 +121,7 @@ fn amd_keeps_machines_from_agents_and_out_of_the_abandon_rate() {
 }
 
 #[test]
-fn pacing_plan_is_capped_by_the_surplus_budget() {
+fn pacing_plan_is_capped_by_the_overdial_budget() {
     let mut world = predictive_world();
     for n in 0..5 {
         add(&mut world, &format!("+86106234000{n}"));
@@ -130,23 +130,23 @@ fn pacing_plan_is_capped_by_the_surplus_budget() {
     assert_eq!((calls.len(), run_pacing(&mut world, 5, &[]).len()), (2, 0));
     world.end_leg(calls[0], customer_leg(&world, calls[0]), Cause::BUSY);
     assert_eq!(run_pacing(&mut world, 5, &[]).len(), 1);
-    let stale = PacingPlan { campaign: key().1, after: Some(calls[1]), surplus: 0, reserved: vec!["amy".into()] };
+    let stale = PacingPlan { campaign: key().1, after: Some(calls[1]), overdial: 0, reserved: vec!["amy".into()] };
     assert_eq!(change(&mut world, TaskChange::Pacing(stale)), Reply::Refused(Rejection::Stale));
 }
 
 #[test]
-fn surplus_budget_drops_to_zero_before_the_period_ends() {
+fn overdial_budget_drops_to_zero_before_the_period_ends() {
     let mut world = predictive_world();
     let end = (START_MS / DAY_MS + 30) * DAY_MS;
     for (now, budget) in [(end - 121_000, 2), (end - 100_000, 0), (end + 1, 0)] {
         world.now = now;
         world.in_bulk(|world| drop(world.propose(Command::Tick)));
-        assert_eq!(world.state(|state| state.surplus_budget(&key())), budget);
+        assert_eq!(world.state(|state| state.overdial_budget(&key())), budget);
     }
 }
 
 #[test]
-fn surplus_call_goes_to_the_next_agent_after_a_rejection() {
+fn overdial_call_goes_to_the_next_agent_after_a_rejection() {
     let mut world = predictive_world();
     let id = add(&mut world, LEE);
     let call = run_pacing(&mut world, 1, &[])[0];

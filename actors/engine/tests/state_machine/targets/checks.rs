@@ -3,7 +3,7 @@
 
 use strowger_model::command::{Command, Observation, Rejection, Reply};
 use strowger_model::ids::CallId;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, Script, Site, Target, find_routing_loop};
 use strowger_model::statistics::counters::{Formula, StatsEvent};
 use strowger_model::targets::canary::{CanaryRow, CanarySpec};
@@ -58,7 +58,7 @@ fn script(world: &World, call: CallId) -> Script {
 
 fn press(world: &mut World, call: CallId) {
     let prompt = world.row(call).ivr().expect("in the IVR").run.prompt;
-    let (leg, answer) = (world.caller_leg(call), MenuAnswer::Digits("1".into()));
+    let (leg, answer) = (world.caller_leg(call), IvrInput::Digits("1".into()));
     world.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer }]);
     world.run();
 }

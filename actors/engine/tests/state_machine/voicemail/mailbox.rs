@@ -9,7 +9,7 @@ use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Command, Dial, Observation, Reply, VoicemailChange};
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, MailboxName, NodeId, QueueName, RecordingId, TenantId};
 use strowger_model::ivr::announcement::{Announcement, DtmfDigit, Language};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::AudioReplica;
@@ -82,7 +82,7 @@ fn prompts<const N: usize>(list: [VoicemailPrompt; N]) -> MailboxAudio {
     MailboxAudio::Prompts(Language::En, list.to_vec())
 }
 
-fn answer_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
+fn answer_prompt(world: &mut World, call: CallId, answer: IvrInput) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("the caller is in a mailbox");
     let leg = row.caller().expect("there is a caller").id;
@@ -93,7 +93,7 @@ fn answer_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
 
 fn press(world: &mut World, call: CallId, digit: char) {
     let digit = DtmfDigit::parse(digit).expect("valid DTMF digit");
-    answer_prompt(world, call, MenuAnswer::Digit(digit));
+    answer_prompt(world, call, IvrInput::Digit(digit));
 }
 
 /// Reports the recording as stored, with or without a second replica.
@@ -112,7 +112,7 @@ pub fn leave_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallId
     if world.call_state(call) == "ringing" {
         world.advance(limits::NO_ANSWER_MS);
     }
-    answer_prompt(world, call, MenuAnswer::NoInput);
+    answer_prompt(world, call, IvrInput::NoInput);
     world.advance(ms);
     world.caller_hangs_up(call);
     report_silence_check(world, false);
@@ -143,7 +143,7 @@ fn message_is_confirmed_only_once_replicated() {
         world.advance(limits::NO_ANSWER_MS);
         assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Greeting]));
         assert_eq!(world.observed[&call].recorded_legs, None);
-        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_prompt(&mut world, call, IvrInput::NoInput);
         assert_eq!(mailbox_audio(&world, call), MailboxAudio::Tone);
         let recorded = world.observed[&call].recorded_legs.clone().expect("recording has started");
         assert_eq!(recorded.customers.len() + recorded.others.len(), 1);
@@ -158,7 +158,7 @@ fn message_is_confirmed_only_once_replicated() {
         confirm_stored(&mut world, call, is_replicated);
         assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(mailbox_audio(&world, call), prompts([expected]));
-        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_prompt(&mut world, call, IvrInput::NoInput);
         assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     }
 }
@@ -172,7 +172,7 @@ fn message_length_and_retention_are_bounded() {
     assert_eq!((counts(&world, "1002"), recording_count(&world)), ((1, 0), 1));
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     world.advance(limits::MESSAGE_MS_MAX);
     assert!(world.row(call).replicating_recording().is_some(), "the maximum length was reached");
     world.advance(limits::MESSAGE_SAVE_TIMEOUT_MS);
@@ -190,23 +190,23 @@ fn owner_plays_deletes_and_forwards_messages() {
     let call = world.call("1002", "*97");
     let count = VoicemailPrompt::Count { new: 2, old: 0 };
     assert_eq!(mailbox_audio(&world, call), prompts([count]));
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     let from = |number: &str| VoicemailPrompt::From(number.to_string());
     assert_eq!(mailbox_audio(&world, call), prompts([from("1005")]));
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     assert!(matches!(mailbox_audio(&world, call), MailboxAudio::Recorded(_)));
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice]));
     assert_eq!(counts(&world, "1002"), (1, 1));
     press(&mut world, call, '3');
     let next = prompts([VoicemailPrompt::Deleted, from("1006")]);
     assert_eq!(mailbox_audio(&world, call), next);
     press(&mut world, call, '5');
-    answer_prompt(&mut world, call, MenuAnswer::Digits("1001".to_string()));
+    answer_prompt(&mut world, call, IvrInput::Digits("1001".to_string()));
     let end = prompts([VoicemailPrompt::Forwarded, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]);
     assert_eq!(mailbox_audio(&world, call), end);
     assert_eq!((counts(&world, "1002"), counts(&world, "1001")), ((0, 0), (1, 0)));
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
@@ -219,7 +219,7 @@ fn recorded_greeting_is_played_to_callers() {
     for (is_replicated, expected) in [(true, VoicemailPrompt::GreetingSaved), (false, VoicemailPrompt::Refused)] {
         press(&mut world, call, '9');
         assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::RecordGreeting]));
-        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_prompt(&mut world, call, IvrInput::NoInput);
         world.advance(4_000);
         press(&mut world, call, '#');
         let pending = world.row(call).replicating_recording().expect("a recording awaits replication");
@@ -252,7 +252,7 @@ fn recorded_greeting_is_played_to_callers() {
 #[test]
 fn access_from_another_phone_requires_the_pin() {
     let mut world = world();
-    let code = |is_valid| MenuAnswer::Code { is_valid };
+    let code = |is_valid| IvrInput::Code { is_valid };
     let call = world.call("1005", "*971002");
     assert_eq!(mailbox_audio(&world, call), prompts([VoicemailPrompt::Pin]));
     answer_prompt(&mut world, call, code(false));
@@ -272,7 +272,7 @@ fn wrong_pins_lock_remote_access_for_an_hour() {
     let mut world = world();
     for _ in 0..limits::MAILBOX_PIN_FAILURES {
         let call = world.call("1005", "*971002");
-        answer_prompt(&mut world, call, MenuAnswer::Code { is_valid: false });
+        answer_prompt(&mut world, call, IvrInput::Code { is_valid: false });
         if world.is_live(call) {
             world.caller_hangs_up(call);
         }
@@ -328,7 +328,7 @@ fn calling_the_sender_back_follows_the_dial_plan() {
         world.register("1002", "desk", 36_000);
         leave_message(&mut world, "+4930555", "1002", 3_000);
         let call = world.call("1002", "*97");
-        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_prompt(&mut world, call, IvrInput::NoInput);
         press(&mut world, call, '4');
         let role = world.leg(call, |role| *role != LegRole::Caller).role;
         assert_eq!(role, LegRole::Trunk("out".into(), dialled.to_string()));
@@ -443,9 +443,9 @@ fn mailbox_capacity_is_bounded_and_guests_can_fill_only_half() {
     }
     // Two concurrent callers, with room for one message.
     let [last, late] = [(); 2].map(|()| world.call(guest, "5000"));
-    answer_prompt(&mut world, last, MenuAnswer::NoInput);
+    answer_prompt(&mut world, last, IvrInput::NoInput);
     assert_eq!(mailbox_audio(&world, last), MailboxAudio::Tone);
-    answer_prompt(&mut world, late, MenuAnswer::NoInput);
+    answer_prompt(&mut world, late, IvrInput::NoInput);
     assert_eq!(mailbox_audio(&world, late), prompts([VoicemailPrompt::Full]));
     world.advance(2_500);
     world.caller_hangs_up(last);
@@ -569,7 +569,7 @@ fn missing_audio_is_announced_and_the_message_stays_new() {
     let mut world = world();
     leave_message(&mut world, "1005", "1002", 3_000);
     let call = world.call("1002", "*97");
-    answer_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_prompt(&mut world, call, IvrInput::NoInput);
     let mut recordings = Vec::new();
     // In the first round the nodes that store the audio are only down. In the second they have been removed, so the
     // audio is lost.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
+use super::{IsOpen, IvrAction, IvrInput, IvrTransition, Position, ScriptRun};
 use crate::ids::Extension;
 use crate::ivr::announcement::{Announcement, DtmfDigit};
 use crate::limits;
@@ -53,20 +53,20 @@ impl DirectDial {
     }
 
     /// Splits complete input into the answer and the type-ahead for the next prompt.
-    pub fn interpret<'d>(&self, digits: &'d str) -> (MenuAnswer, &'d str) {
+    pub fn interpret<'d>(&self, digits: &'d str) -> (IvrInput, &'d str) {
         let mut rest = digits.chars();
         let Some(first) = rest.next().and_then(DtmfDigit::parse) else {
-            return (MenuAnswer::NoInput, "");
+            return (IvrInput::NoInput, "");
         };
         let is_single = digits.len() == 1 && !self.is_extension(digits);
         match self.prompt {
             DialPrompt::Menu { .. } if is_single || self.is_option(digits) || self.is_type_ahead(digits) => {
-                (MenuAnswer::Digit(first), rest.as_str())
+                (IvrInput::Digit(first), rest.as_str())
             }
-            DialPrompt::Collect if !first.as_char().is_ascii_digit() => (MenuAnswer::NoInput, ""),
-            DialPrompt::Playback if is_single => (MenuAnswer::NoInput, digits),
+            DialPrompt::Collect if !first.as_char().is_ascii_digit() => (IvrInput::NoInput, ""),
+            DialPrompt::Playback if is_single => (IvrInput::NoInput, digits),
             DialPrompt::Menu { .. } | DialPrompt::Collect | DialPrompt::Playback => {
-                (MenuAnswer::Digits(digits.to_owned()), "")
+                (IvrInput::Digits(digits.to_owned()), "")
             }
         }
     }
@@ -142,11 +142,11 @@ impl ScriptRun {
     /// `None` if the answer is not an attempt to dial an extension.
     pub(super) fn handle_direct_dial(
         &mut self,
-        answer: &MenuAnswer,
+        answer: &IvrInput,
         (site, is_open): (&Site, IsOpen<'_>),
     ) -> Option<IvrTransition> {
         self.direct_dial_spec(site)?;
-        let MenuAnswer::Digits(digits) = answer else {
+        let IvrInput::Digits(digits) = answer else {
             return None;
         };
         let retry = match self.position(site)? {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun};
+use super::{ExpectedInput, IsOpen, IvrAction, IvrInput, IvrTransition, Position, ScriptRun};
 use crate::ids::Extension;
 use crate::ivr::announcement::Announcement;
 use crate::ivr::keypad::{name_matches, spelling};
@@ -67,10 +67,10 @@ impl ScriptRun {
     pub(super) fn handle_directory_input(
         &mut self,
         step: &DirectoryStep,
-        answer: &MenuAnswer,
+        answer: &IvrInput,
         (site, is_open): (&Site, IsOpen<'_>),
     ) -> IvrTransition {
-        let is_digit = |expected: char| matches!(answer, MenuAnswer::Digit(digit) if digit.as_char() == expected);
+        let is_digit = |expected: char| matches!(answer, IvrInput::Digit(digit) if digit.as_char() == expected);
         let mut is_new_match = false;
         if let Some(offered) = self.offered.take() {
             // The extension may have been removed, unlisted or reassigned meanwhile.
@@ -83,7 +83,7 @@ impl ScriptRun {
             } else {
                 self.offered = Some(offered);
             }
-        } else if let MenuAnswer::Digits(digits) = answer {
+        } else if let IvrInput::Digits(digits) = answer {
             // 0 and 1 have no letters; callers use them for spaces and punctuation.
             is_new_match = self.offer_next_match(site, step, digits.replace(['0', '1'], ""), None);
         }

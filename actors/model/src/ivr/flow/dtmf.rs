@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use super::direct_dial::DirectDial;
 use super::secure_dtmf::SecretDigits;
-use super::{ExpectedInput, MenuAnswer};
+use super::{ExpectedInput, IvrInput};
 use crate::ivr::announcement::DtmfDigit;
 use crate::limits;
 
@@ -21,13 +21,13 @@ const NO_CODE: &str = "";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CollectedInput {
     /// An answer, which is committed.
-    Answer(MenuAnswer),
+    Answer(IvrInput),
     /// The digits are verified, and only the result is committed.
     SecureDtmf(SecretDigits),
 }
 
-impl From<MenuAnswer> for CollectedInput {
-    fn from(answer: MenuAnswer) -> Self {
+impl From<IvrInput> for CollectedInput {
+    fn from(answer: IvrInput) -> Self {
         Self::Answer(answer)
     }
 }
@@ -114,14 +114,14 @@ impl DigitCollector {
             // The digit interrupts playback, and is type-ahead for the next prompt.
             Some(ExpectedInput::Nothing) => {
                 self.buffer(digit);
-                Some(self.finish(MenuAnswer::NoInput))
+                Some(self.finish(IvrInput::NoInput))
             }
-            Some(ExpectedInput::Digit) => Some(self.finish(MenuAnswer::Digit(digit))),
+            Some(ExpectedInput::Digit) => Some(self.finish(IvrInput::Digit(digit))),
             Some(ExpectedInput::Only(allowed)) => {
-                (*allowed == Some(digit)).then(|| self.finish(MenuAnswer::Digit(digit)))
+                (*allowed == Some(digit)).then(|| self.finish(IvrInput::Digit(digit)))
             }
             Some(ExpectedInput::AnyOf(digits)) => {
-                digits.contains(digit.as_char()).then(|| self.finish(MenuAnswer::Digit(digit)))
+                digits.contains(digit.as_char()).then(|| self.finish(IvrInput::Digit(digit)))
             }
             Some(ExpectedInput::Pin(_)) => self.collect_digit(digit, limits::INPUT_DIGITS, InputMode::SecureDtmf),
             Some(ExpectedInput::Digits(max)) => self.collect_digit(digit, *max, InputMode::Value),
@@ -138,7 +138,7 @@ impl DigitCollector {
     pub fn drain_type_ahead(&mut self, expected_input: &ExpectedInput) -> Option<CollectedInput> {
         if *expected_input == ExpectedInput::Nothing {
             let skips = !self.type_ahead.is_empty();
-            return skips.then(|| self.finish(MenuAnswer::NoInput));
+            return skips.then(|| self.finish(IvrInput::NoInput));
         }
         if *expected_input == ExpectedInput::Lookup {
             return None;
@@ -245,18 +245,18 @@ impl DigitCollector {
         self.digits.clear();
         self.restored.clear();
         let answer = match mode {
-            _ if digits.is_empty() => MenuAnswer::NoInput,
+            _ if digits.is_empty() => IvrInput::NoInput,
             InputMode::SecureDtmf => {
                 (self.is_done, self.discards_input) = (true, true);
                 return CollectedInput::SecureDtmf(digits.into());
             }
-            InputMode::Code(code) => MenuAnswer::Code { is_valid: digits == code },
-            InputMode::Value => MenuAnswer::Digits(digits),
+            InputMode::Code(code) => IvrInput::Code { is_valid: digits == code },
+            InputMode::Value => IvrInput::Digits(digits),
         };
         self.finish(answer)
     }
 
-    fn finish(&mut self, answer: MenuAnswer) -> CollectedInput {
+    fn finish(&mut self, answer: IvrInput) -> CollectedInput {
         self.is_done = true;
         answer.into()
     }
@@ -278,11 +278,11 @@ mod tests {
     }
 
     fn digits(text: &str) -> CollectedInput {
-        MenuAnswer::Digits(text.to_owned()).into()
+        IvrInput::Digits(text.to_owned()).into()
     }
 
     fn no_input() -> Option<CollectedInput> {
-        Some(MenuAnswer::NoInput.into())
+        Some(IvrInput::NoInput.into())
     }
 
     #[test]
@@ -331,7 +331,7 @@ mod tests {
         let expected_input = ExpectedInput::Code("4711".to_owned());
         for (input, is_valid) in [("4711", true), ("4712", false), ("47#", false)] {
             let answers = press(&mut DigitCollector::default(), input, &expected_input);
-            assert_eq!(answers, [CollectedInput::from(MenuAnswer::Code { is_valid })], "{input}");
+            assert_eq!(answers, [CollectedInput::from(IvrInput::Code { is_valid })], "{input}");
         }
     }
 
@@ -365,13 +365,13 @@ mod tests {
             collector.next_prompt();
             assert!(press(&mut collector, "47", &ExpectedInput::Outdated).is_empty());
             let answer = collector.on_timeout(&expected_input);
-            assert_eq!(answer, Some(MenuAnswer::Code { is_valid: false }.into()));
+            assert_eq!(answer, Some(IvrInput::Code { is_valid: false }.into()));
         }
     }
 
     #[test]
     fn hash_counts_as_input_after_prompt_finishes() {
-        let hash = DtmfDigit::parse('#').map(MenuAnswer::Digit).expect("valid digit");
+        let hash = DtmfDigit::parse('#').map(IvrInput::Digit).expect("valid digit");
         let hash = CollectedInput::from(hash);
         let mut collector = DigitCollector::default();
         assert_eq!(press(&mut collector, "12", &ExpectedInput::Digits(2)), [digits("12")]);
@@ -391,7 +391,7 @@ mod tests {
         assert_eq!(buffered, None, "# came before the tone");
         assert!(press(&mut collector, "123*", &recording).is_empty());
         let answers = press(&mut collector, "#1", &recording);
-        assert_eq!(answers, [CollectedInput::from(MenuAnswer::Digit(hash))]);
+        assert_eq!(answers, [CollectedInput::from(IvrInput::Digit(hash))]);
         collector.next_prompt();
         let saving = ExpectedInput::Only(None);
         assert_eq!(collector.drain_type_ahead(&saving), None);
@@ -402,7 +402,7 @@ mod tests {
     #[test]
     fn type_ahead_answers_later_prompts() {
         let mut collector = DigitCollector::default();
-        let input = CollectedInput::from(MenuAnswer::Digit(DtmfDigit::parse('1').expect("valid digit")));
+        let input = CollectedInput::from(IvrInput::Digit(DtmfDigit::parse('1').expect("valid digit")));
         assert_eq!(press(&mut collector, "1234", &ExpectedInput::Digit), [input]);
         collector.next_prompt();
         let skipped = collector.drain_type_ahead(&ExpectedInput::Nothing);

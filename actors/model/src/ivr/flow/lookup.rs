@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{MenuAnswer, Position, ScriptRun};
+use super::{IvrInput, Position, ScriptRun};
 use crate::ids::LookupName;
 use crate::limits;
 use crate::site::{FlowStep, IvrTarget, LookupStep, SecureDtmfCheck, Site};
@@ -75,17 +75,17 @@ impl ScriptRun {
         &mut self,
         site: &Site,
         step: &'s LookupStep,
-        answer: &MenuAnswer,
+        answer: &IvrInput,
     ) -> Option<&'s IvrTarget> {
         self.clear_lookup_values(site, &step.lookup);
         let found = match answer {
-            MenuAnswer::Found(found) => found,
-            MenuAnswer::NotFound => return Some(step.not_found_target()),
-            MenuAnswer::NoInput
-            | MenuAnswer::Digit(_)
-            | MenuAnswer::Digits(_)
-            | MenuAnswer::Code { .. }
-            | MenuAnswer::Unchecked => return Some(&step.otherwise),
+            IvrInput::Found(found) => found,
+            IvrInput::NotFound => return Some(step.not_found_target()),
+            IvrInput::NoInput
+            | IvrInput::Digit(_)
+            | IvrInput::Digits(_)
+            | IvrInput::Code { .. }
+            | IvrInput::Unchecked => return Some(&step.otherwise),
         };
         if let Some(spec) = site.lookups.get(&step.lookup) {
             self.values.extend(spec.values(found));

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::dtmf::TERMINATOR;
-use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Position, ScriptRun, Trigger};
+use super::{ExpectedInput, IsOpen, IvrAction, IvrInput, IvrTransition, Position, ScriptRun, Trigger};
 use crate::ids::RecordingId;
 use crate::ivr::announcement::DtmfDigit;
 use crate::site::{FlowStep, Prompt, RecordStep, Site};
@@ -74,7 +74,7 @@ impl ScriptRun {
         }
     }
 
-    pub(super) fn handle_record_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &MenuAnswer) -> IvrAction {
+    pub(super) fn handle_record_input(&mut self, site: &Site, is_open: IsOpen<'_>, answer: &IvrInput) -> IvrAction {
         let digit = answer.digit().map(DtmfDigit::as_char);
         self.record_phase = match (self.record_phase, digit) {
             (RecordPhase::Prompting, _) | (RecordPhase::ReviewMenu, Some(RERECORD)) => RecordPhase::Recording,

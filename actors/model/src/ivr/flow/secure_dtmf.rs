@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::MenuAnswer;
+use super::IvrInput;
 use super::lookup::expand_bounded;
 use crate::ids::LookupName;
 use crate::site::SecureDtmfCheck;
@@ -60,7 +60,7 @@ pub struct SecureDtmfLookupRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecureDtmfVerdict {
     /// The final verdict.
-    Final(MenuAnswer),
+    Final(IvrInput),
     /// An external system must verify them.
     NeedsLookup(SecureDtmfLookupRequest),
 }
@@ -72,7 +72,7 @@ impl SecureDtmfPrompt {
         let has_length = (check.min..=check.max).contains(&entered.len());
         let is_well_formed = has_length && (!check.has_check_digit || passes_luhn(entered));
         let Some(lookup) = check.lookup.as_ref().filter(|_| is_well_formed) else {
-            return SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: is_well_formed });
+            return SecureDtmfVerdict::Final(IvrInput::Code { is_valid: is_well_formed });
         };
         let mut values = self.values.clone();
         values.insert(DIGITS.to_owned(), entered.to_owned());
@@ -83,17 +83,17 @@ impl SecureDtmfPrompt {
                 timeout_ms: lookup.timeout_ms,
             }),
             // A variable in the key is unset, such as the number of an anonymous caller.
-            None => SecureDtmfVerdict::Final(MenuAnswer::Unchecked),
+            None => SecureDtmfVerdict::Final(IvrInput::Unchecked),
         }
     }
 
     /// Reduces a lookup response to what is committed, dropping values that are not needed.
-    pub fn filter_response(&self, answer: MenuAnswer) -> MenuAnswer {
+    pub fn filter_response(&self, answer: IvrInput) -> IvrInput {
         match answer {
-            MenuAnswer::Found(_) if !self.needs_values => MenuAnswer::Code { is_valid: true },
-            MenuAnswer::NotFound => MenuAnswer::Code { is_valid: false },
-            MenuAnswer::Found(_) | MenuAnswer::Code { .. } | MenuAnswer::Unchecked => answer,
-            MenuAnswer::NoInput | MenuAnswer::Digit(_) | MenuAnswer::Digits(_) => MenuAnswer::Unchecked,
+            IvrInput::Found(_) if !self.needs_values => IvrInput::Code { is_valid: true },
+            IvrInput::NotFound => IvrInput::Code { is_valid: false },
+            IvrInput::Found(_) | IvrInput::Code { .. } | IvrInput::Unchecked => answer,
+            IvrInput::NoInput | IvrInput::Digit(_) | IvrInput::Digits(_) => IvrInput::Unchecked,
         }
     }
 }
@@ -146,7 +146,7 @@ mod tests {
             ("0000000000000000", false),
             ("411", false),
         ] {
-            let expected = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid });
+            let expected = SecureDtmfVerdict::Final(IvrInput::Code { is_valid });
             assert_eq!(verdict(&card, digits), expected, "{digits}");
         }
     }
@@ -158,10 +158,10 @@ mod tests {
             panic!("expected a lookup request");
         };
         assert_eq!(request.key.reveal(), "C7/4711");
-        let invalid = SecureDtmfVerdict::Final(MenuAnswer::Code { is_valid: false });
+        let invalid = SecureDtmfVerdict::Final(IvrInput::Code { is_valid: false });
         assert_eq!(verdict(&pin, "47"), invalid);
         let by_caller = secure_prompt(false, Some("{caller}/{digits}"));
-        let unchecked = SecureDtmfVerdict::Final(MenuAnswer::Unchecked);
+        let unchecked = SecureDtmfVerdict::Final(IvrInput::Unchecked);
         assert_eq!(verdict(&by_caller, "4711"), unchecked, "anonymous caller");
     }
 
@@ -170,10 +170,10 @@ mod tests {
         let pin = secure_prompt(false, Some("{digits}"));
         let debug = format!("{:?} {:?}", verdict(&pin, "4711"), SecretDigits::from("4711".to_owned()));
         assert!(!debug.contains("4711"), "{debug}");
-        let found = MenuAnswer::Found([("state".to_owned(), "open".to_owned())].into());
-        let valid = MenuAnswer::Code { is_valid: true };
+        let found = IvrInput::Found([("state".to_owned(), "open".to_owned())].into());
+        let valid = IvrInput::Code { is_valid: true };
         assert_eq!(pin.filter_response(found.clone()), valid);
-        assert_eq!(pin.filter_response(MenuAnswer::NoInput), MenuAnswer::Unchecked);
+        assert_eq!(pin.filter_response(IvrInput::NoInput), IvrInput::Unchecked);
         let flow = SecureDtmfPrompt { needs_values: true, ..pin };
         assert_eq!(flow.filter_response(found.clone()), found);
     }

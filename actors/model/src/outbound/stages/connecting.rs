@@ -7,7 +7,7 @@ use crate::call_state::CallState;
 use crate::pbx::calls::is_ringing_leg;
 
 impl CallRow {
-    /// True while the callee of a surplus call waits for an agent.
+    /// True while the callee of an overdial call waits for an agent.
     pub fn is_connecting(&self) -> bool {
         matches!(self.stage, Stage::Connecting(_))
     }

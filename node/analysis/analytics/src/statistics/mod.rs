@@ -424,7 +424,7 @@ fn to_call_stats(counters: &StatsCounters, waiting: WaitingCounts, rule: Service
         occupancy_permille: counters.occupancy(),
         surveys: counters.surveys,
         satisfied_permille: counters.satisfaction_rate(),
-        repeat_calls: counters.called_again,
+        repeat_calls: counters.repeat_calls,
         resolved_permille: counters.resolution_rate(),
         outbound: counters.outbound,
         outbound_connected: counters.outbound_connected,

@@ -41,7 +41,7 @@ contact_table! {
         /// A short abandon, which the default service level formula ignores.
         is_short_abandon: Boolean = queue_entry.counters.short_abandoned > 0,
         /// The caller had been answered in this queue within seven days.
-        is_repeat: Boolean = queue_entry.counters.called_again > 0,
+        is_repeat: Boolean = queue_entry.counters.repeat_calls > 0,
         /// Why no agent was rung immediately: `all_busy`, `no_agents`, `skills` or `preferred_agent`. Known only for a
         /// call's last queue entry.
         wait_reason: Text = cdr.wait_reason.as_ref().filter(|_| queue_entry.is_last).map(wait_reason),

@@ -4,7 +4,7 @@ use strowger_model::call::{CallRow, Cause, Codec, DesiredLegState, LegRole, LegR
 use strowger_model::call_state::CallState;
 use strowger_model::command::{Action, Observation};
 use strowger_model::ids::{CallId, LegId, QueueName};
-use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
 
 use super::{Engine, Event, EventQueue};
 use crate::RehearseOptions;
@@ -38,7 +38,7 @@ pub struct Party<'r> {
 enum Phase {
     Idle,
     Prompt(u32),
-    /// A spoken IVR answer is being stored.
+    /// A recorded IVR answer is being stored.
     Saving,
     /// In a queue, or ringing elsewhere.
     Waiting(Option<QueueName>),
@@ -131,7 +131,7 @@ impl<'r> LiveCall<'r> {
                 events.add(now + length.unwrap_or(ANNOUNCEMENT_MS), observe(Observation::WhisperEnded { leg }));
             }
             Phase::Saving => {
-                let recording = row.replicating_recording().map(|spoken| spoken.recording).unwrap_or_default();
+                let recording = row.replicating_recording().map(|recorded| recorded.recording).unwrap_or_default();
                 events.add(
                     now,
                     observe(Observation::AudioStored { leg, recording, is_replicated: true, is_silent: false }),
@@ -219,9 +219,9 @@ impl<'r> LiveCall<'r> {
         };
         let at = match &answer {
             _ if expected == ExpectedInput::Lookup => now + LOOKUP_MS,
-            MenuAnswer::Digit(_) => prompt_end + DIGIT_MS,
-            MenuAnswer::Digits(digits) => prompt_end + DIGIT_MS * digits.len() as u64,
-            MenuAnswer::Code { .. } => prompt_end + 4 * DIGIT_MS,
+            IvrInput::Digit(_) => prompt_end + DIGIT_MS,
+            IvrInput::Digits(digits) => prompt_end + DIGIT_MS * digits.len() as u64,
+            IvrInput::Code { .. } => prompt_end + 4 * DIGIT_MS,
             _ if expects_dtmf => prompt_end + ivr.wait_ms,
             _ => prompt_end,
         };

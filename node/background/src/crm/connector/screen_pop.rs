@@ -13,7 +13,7 @@ use strowger_model::call::CallRow;
 use strowger_model::command::{Command, CrmChange};
 use strowger_model::crm::{ExternalContact, ScreenPop, ScreenPopResponse};
 use strowger_model::ids::{CallId, CrmName, NodeId, TenantId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::site::Site;
 use strowger_platform::lookup::Lookups;
@@ -110,7 +110,7 @@ impl ScreenPopLookup {
             timeout_ms: limits::SCREEN_POP_TIMEOUT_MS,
         };
         let lookups = Arc::clone(&self.lookups);
-        let MenuAnswer::Found(fields) = lookups.query(request.tenant.clone(), query).await else {
+        let IvrInput::Found(fields) = lookups.query(request.tenant.clone(), query).await else {
             return None;
         };
         match map_customer(&request.site, (name, spec), &fields) {

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use strowger_api as api;
 use strowger_cluster::Cluster;
 use strowger_model::ids::{LookupName, TenantId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecureDtmfLookupRequest;
 use strowger_model::keys::{lookup_secret, secret_key};
@@ -93,16 +93,16 @@ impl Lookups {
     }
 
     /// Performs a flow's lookup.
-    pub async fn query(self: Arc<Self>, tenant: TenantId, request: LookupRequest) -> MenuAnswer {
+    pub async fn query(self: Arc<Self>, tenant: TenantId, request: LookupRequest) -> IvrInput {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let runtime = self.runtime.clone();
         // Spawned to outlive a caller who hangs up, so that an unresponsive host is still detected.
         let query = runtime.spawn(async move { self.run_query((tenant, request), deadline).await });
-        query.await.map_or(MenuAnswer::NoInput, to_flow_answer)
+        query.await.map_or(IvrInput::NoInput, to_flow_answer)
     }
 
     /// Verifies secure DTMF digits: the result is `Found` if they are correct. Nothing is cached.
-    pub async fn query_sensitive(self: Arc<Self>, tenant: TenantId, request: SecureDtmfLookupRequest) -> MenuAnswer {
+    pub async fn query_sensitive(self: Arc<Self>, tenant: TenantId, request: SecureDtmfLookupRequest) -> IvrInput {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let runtime = self.runtime.clone();
         let query = runtime.spawn(async move {
@@ -112,7 +112,7 @@ impl Lookups {
             self.observe(key, request.timeout_ms, breaker, &result);
             result
         });
-        query.await.map_or(MenuAnswer::NoInput, to_flow_answer)
+        query.await.map_or(IvrInput::NoInput, to_flow_answer)
     }
 
     async fn run_query(
@@ -316,11 +316,11 @@ impl Lookups {
 }
 
 /// Converts a result into the flow's input.
-fn to_flow_answer(result: Result<LookupResult, String>) -> MenuAnswer {
+fn to_flow_answer(result: Result<LookupResult, String>) -> IvrInput {
     match result {
-        Ok(LookupResult::Found(found)) => MenuAnswer::Found(found),
-        Ok(LookupResult::Unknown) => MenuAnswer::NotFound,
-        Ok(LookupResult::Refused(_)) | Err(_) => MenuAnswer::NoInput,
+        Ok(LookupResult::Found(found)) => IvrInput::Found(found),
+        Ok(LookupResult::Unknown) => IvrInput::NotFound,
+        Ok(LookupResult::Refused(_)) | Err(_) => IvrInput::NoInput,
     }
 }
 

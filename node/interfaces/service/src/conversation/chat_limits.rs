@@ -28,7 +28,7 @@ pub enum Rate {
     /// Callback requests per hour.
     Callbacks(u32),
     /// Uploads per hour.
-    Pictures(u32),
+    Images(u32),
 }
 
 type Connections = Arc<Mutex<HashMap<IpAddr, usize>>>;
@@ -88,7 +88,7 @@ impl ChatLimits {
         let (limit, seconds, unit) = match rate {
             Rate::Requests(limit) => (limit, 60, "messages per minute"),
             Rate::Chats(limit) => (limit, 3_600, "new chats per hour"),
-            Rate::Pictures(limit) => (limit, 3_600, "images per hour"),
+            Rate::Images(limit) => (limit, 3_600, "images per hour"),
             Rate::Callbacks(limit) => (limit, 3_600, "callback requests per hour"),
         };
         let (mut rates, source, now) = (self.rates.lock(), source_of(address), Instant::now());

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn star_after_a_pause_holds_the_digit_sequence() {
+    fn star_after_a_pause_withholds_the_digit_sequence() {
         let menu = [(0, '1'), (300, '*'), (300, '2')];
         assert_eq!(withheld_digits(true, &menu), "", "input for a remote IVR");
         let code = [(0, '*'), (2_000, '2'), (300, '7'), (2_600, '8')];

@@ -32,7 +32,7 @@ impl Pbx {
         let cluster = Cluster::start_with("flows.toml", |dir| {
             std::fs::write(dir.join("flows.toml"), site::text()).expect("writable directory");
         });
-        let carrier = Phone::at((CARRIER_HOST, 5_070).into(), "town", "", LAST_HZ);
+        let carrier = Phone::at((CARRIER_HOST, 5_070).into(), "carrier", "", LAST_HZ);
         Self { cluster, carrier }
     }
 

@@ -5,9 +5,9 @@ pub(super) const CASES: usize = 24;
 /// The transferring agent's extension.
 pub(super) const AGENT: &str = "11";
 /// The transfer target's extension, where another agent works.
-pub(super) const COLLEAGUE: &str = "12";
+pub(super) const TARGET_AGENT: &str = "12";
 /// The other member of the ring group.
-pub(super) const NEIGHBOUR: &str = "13";
+pub(super) const GROUP_MEMBER: &str = "13";
 /// The queue that the customer calls.
 pub(super) const QUEUE: &str = "41";
 /// The other agent's queue.
@@ -18,7 +18,7 @@ pub(super) const GROUP: &str = "43";
 pub(super) const PARK_SLOT: &str = "71";
 
 /// Everything except the transfer cases. Extensions from 1400 up belong to the other flows.
-const OFFICE: &str = r#"
+const BASE_SITE: &str = r#"
 [cluster]
 service_addresses = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6"]
 takeover = "address"
@@ -107,7 +107,7 @@ ring = "in_turn"
 ring_s = 2
 
 [[trunk]]
-name = "town"
+name = "carrier"
 destinations = ["sip:127.0.0.50:5070"]
 sources = ["127.0.0.50/31"]
 channels = 100
@@ -116,7 +116,7 @@ qualify_s = 0
 [[route]]
 prefix = "9"
 strip = 1
-trunk = "town"
+trunk = "carrier"
 "#;
 
 /// Renders the site file.
@@ -132,13 +132,13 @@ pub(super) fn text() -> String {
                  queues = [\"{name}{n:02}\"]\nsigned_in = true\nauto_answer = true\n"
             )
         };
-        let queues = queue("q", QUEUE, "a", AGENT) + &queue("t", OTHER_QUEUE, "b", COLLEAGUE);
+        let queues = queue("q", QUEUE, "a", AGENT) + &queue("t", OTHER_QUEUE, "b", TARGET_AGENT);
         format!(
-            "{queues}\n[[extension]]\nrange = \"{NEIGHBOUR}{n:02}\"\n\
+            "{queues}\n[[extension]]\nrange = \"{GROUP_MEMBER}{n:02}\"\n\
              \n[[park]]\nrange = \"{PARK_SLOT}{n:02}\"\n\
              \n[[ring_group]]\nname = \"g{n:02}\"\nnumbers = [\"{GROUP}{n:02}\"]\n\
-             members = [\"{COLLEAGUE}{n:02}\", \"{NEIGHBOUR}{n:02}\"]\n"
+             members = [\"{TARGET_AGENT}{n:02}\", \"{GROUP_MEMBER}{n:02}\"]\n"
         )
     });
-    std::iter::once(OFFICE.to_owned()).chain(cases).collect()
+    std::iter::once(BASE_SITE.to_owned()).chain(cases).collect()
 }

@@ -14,7 +14,7 @@ use super::Flow;
 use super::fixture::{
     CALLER_HZ, FIRST_HZ, LAST_HZ, Pbx, assert_two_way_audio, connect, external_phone, hang_up, segments,
 };
-use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PARK_SLOT, QUEUE};
+use super::site::{AGENT, CASES, GROUP, GROUP_MEMBER, OTHER_QUEUE, PARK_SLOT, QUEUE, TARGET_AGENT};
 use crate::failover::reinvite::{assert_tone, auto_answer};
 
 /// Number prefixes of customers and of external transfer targets.
@@ -57,7 +57,7 @@ struct Phones {
     agent: Phone,
     colleague: Phone,
     /// The other member of the ring group.
-    neighbour: Option<Phone>,
+    group_member: Option<Phone>,
 }
 
 /// One flow per case.
@@ -102,7 +102,7 @@ impl Case {
     /// The number that the agent dials.
     fn dialled(self) -> String {
         match (self.target, self.kind) {
-            (Target::Colleague, _) => self.numbered(COLLEAGUE),
+            (Target::Colleague, _) => self.numbered(TARGET_AGENT),
             (Target::Queue, _) => self.numbered(OTHER_QUEUE),
             (Target::External, _) => format!("9{}", self.numbered(EXTERNAL)),
             (Target::Park, TransferKind::SemiAttended) => self.numbered(GROUP),
@@ -113,7 +113,7 @@ impl Case {
     /// The customer's final peer, as named in CDRs.
     fn target_party(self) -> String {
         match self.target {
-            Target::Colleague | Target::Park => self.numbered(COLLEAGUE),
+            Target::Colleague | Target::Park => self.numbered(TARGET_AGENT),
             Target::Queue => self.numbered("b"),
             Target::External => self.numbered(EXTERNAL),
         }
@@ -129,8 +129,8 @@ impl Case {
         let is_group = (self.kind, self.target) == (TransferKind::SemiAttended, Target::Park);
         let phones = Phones {
             agent: pbx.phone(&self.numbered(AGENT), FIRST_HZ),
-            colleague: pbx.phone(&self.numbered(COLLEAGUE), LAST_HZ),
-            neighbour: is_group.then(|| pbx.phone(&self.numbered(NEIGHBOUR), LAST_HZ)),
+            colleague: pbx.phone(&self.numbered(TARGET_AGENT), LAST_HZ),
+            group_member: is_group.then(|| pbx.phone(&self.numbered(GROUP_MEMBER), LAST_HZ)),
         };
         let needs_parked_call = (self.kind, self.target) == (TransferKind::Attended, Target::Park);
         let parked = needs_parked_call.then(|| self.park(pbx, &phones));
@@ -174,8 +174,8 @@ impl Case {
 
     /// Waits for a call to ring at the transfer target, skipping the first `skip` calls.
     fn ringing_call(self, pbx: &Pbx, phones: &Phones, skip: usize) -> Call {
-        if let Some(neighbour) = &phones.neighbour {
-            let ringing = neighbour.incoming(skip, DEADLINE);
+        if let Some(group_member) = &phones.group_member {
+            let ringing = group_member.incoming(skip, DEADLINE);
             ringing.expect("the whole group rings");
         }
         match self.target {
@@ -249,7 +249,7 @@ impl Case {
             (assert_accepted(agent_leg.refer_replacing(&consult)), third)
         };
         consult.ended(DEADLINE).expect("the consultation call ends");
-        for neighbour_call in phones.neighbour.iter().flat_map(Phone::calls) {
+        for neighbour_call in phones.group_member.iter().flat_map(Phone::calls) {
             neighbour_call.ended(DEADLINE).expect("the group stops ringing");
         }
         (at, third)
@@ -276,7 +276,7 @@ impl Case {
         let mut expected = match (self.kind, self.target) {
             (TransferKind::Attended, _) => Vec::new(),
             (TransferKind::Blind, Target::Park) => vec![format!("park {customer} -")],
-            (TransferKind::SemiAttended, Target::Park) => vec![ring(&third), ring(&self.numbered(NEIGHBOUR))],
+            (TransferKind::SemiAttended, Target::Park) => vec![ring(&third), ring(&self.numbered(GROUP_MEMBER))],
             (_, Target::Queue) => vec![format!("queue {customer} {}", self.numbered("t")), ring(&third)],
             (_, Target::Colleague | Target::External) => vec![ring(&third)],
         };
@@ -298,7 +298,7 @@ impl Case {
         match (self.kind, self.target) {
             (TransferKind::Blind, _) => None,
             // The agent retrieved a call that the colleague had placed.
-            (TransferKind::Attended, Target::Park) => Some(pbx.cdr(&self.numbered(COLLEAGUE), &extension)),
+            (TransferKind::Attended, Target::Park) => Some(pbx.cdr(&self.numbered(TARGET_AGENT), &extension)),
             _ => Some(pbx.cdr(&extension, &self.dialled())),
         }
     }

@@ -5,7 +5,7 @@ use strowger_model::call::{Cause, Disposition};
 use strowger_model::command::VoicemailChange;
 use strowger_model::ids::{CallId, MailboxName};
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::site::Target;
 use strowger_model::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailKey};
@@ -16,7 +16,7 @@ use crate::call::stages::playback::ANSWERED;
 use crate::voicemail::stages::common::RecordTransition;
 
 impl Engine {
-    pub(crate) fn handle_retrieval_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
+    pub(crate) fn handle_retrieval_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
         let digit = answer.digit();
         // Checked on every input, since the site may change during the call.
         if self.has_level(3) && !self.has_retrieval_access(id, &retrieval) {
@@ -116,16 +116,16 @@ impl Engine {
     }
 
     /// Forwards the current message to the dialled mailbox.
-    fn forward_message(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
+    fn forward_message(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
         let message = self.current_message(id, &retrieval);
         let to = match answer {
-            MenuAnswer::Digits(digits) => Some(MailboxName::from(digits.as_str())),
-            MenuAnswer::NoInput
-            | MenuAnswer::Digit(_)
-            | MenuAnswer::Code { .. }
-            | MenuAnswer::Found(_)
-            | MenuAnswer::NotFound
-            | MenuAnswer::Unchecked => None,
+            IvrInput::Digits(digits) => Some(MailboxName::from(digits.as_str())),
+            IvrInput::NoInput
+            | IvrInput::Digit(_)
+            | IvrInput::Code { .. }
+            | IvrInput::Found(_)
+            | IvrInput::NotFound
+            | IvrInput::Unchecked => None,
         };
         let is_forwarded = message.zip(to).is_some_and(|(message, to)| {
             let change = VoicemailChange::Forward(to);
@@ -170,15 +170,15 @@ impl Engine {
         self.next_message(id, retrieval, vec![prompt]);
     }
 
-    fn handle_pin_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
+    fn handle_pin_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
         let now = self.state.meta.now;
         let extensions = self.pin_lockout_extensions(id, &retrieval.mailbox);
         match answer {
             // Parallel calls may have caused a lockout since this one began, and then even the correct PIN is refused.
-            MenuAnswer::Code { is_valid: true } if !self.is_pin_locked_out(&extensions) => {
+            IvrInput::Code { is_valid: true } if !self.is_pin_locked_out(&extensions) => {
                 return self.announce_message_count(id, retrieval);
             }
-            MenuAnswer::Code { is_valid: false } => {
+            IvrInput::Code { is_valid: false } => {
                 for key in &extensions {
                     self.usage_row(key).record_wrong_pin(now);
                 }

@@ -3,7 +3,7 @@
 use strowger_model::call::stage::{RetrievalStep, Stage, VoicemailRetrieval};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::operations::event::Value;
 use strowger_model::security::user::PinHash;
 use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailRow};
@@ -65,10 +65,10 @@ impl Engine {
     }
 
     /// Handles the confirmation, an invalid entry or a timeout.
-    pub(super) fn handle_new_pin_input(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &MenuAnswer) {
+    pub(super) fn handle_new_pin_input(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &IvrInput) {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         match (answer, retrieval.new_pin.take().zip(tenant)) {
-            (MenuAnswer::Code { is_valid: true }, Some((hash, tenant))) => {
+            (IvrInput::Code { is_valid: true }, Some((hash, tenant))) => {
                 self.state.voicemail_pins.insert(VoicemailPinRow {
                     tenant,
                     extension: retrieval.mailbox.as_str().into(),
@@ -80,7 +80,7 @@ impl Engine {
             }
             // Prompt again rather than return to the menu: the caller may still be entering the PIN, and the menu would
             // commit those digits to the log.
-            (MenuAnswer::Code { .. }, _) => {
+            (IvrInput::Code { .. }, _) => {
                 let prompts = vec![VoicemailPrompt::PinUnchanged, VoicemailPrompt::NewPin];
                 self.prompt_for_new_pin(id, retrieval, prompts);
             }

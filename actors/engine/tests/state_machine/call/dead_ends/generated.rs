@@ -11,7 +11,7 @@ use strowger_model::call::{Cause, DesiredLegState, ObservedLegState};
 use strowger_model::command::{Action, Observation, Reply};
 use strowger_model::ids::{CallId, Extension, QueueName};
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
 use strowger_model::pbx::follow_me::FollowMeChange;
 use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_model::pbx::transfer::FailedTransfer;
@@ -185,9 +185,9 @@ fn step(world: &mut World, call: CallId, rng: &mut Rng) {
     if let Some((prompt, _)) = row.prompt() {
         let expected_input = world.state(|state| state.expected_input(&row));
         let answer = match expected_input {
-            Some(ExpectedInput::DirectDial(_)) if rng.one_in(2) => MenuAnswer::Digits(rng.number().into()),
-            _ if rng.one_in(4) => MenuAnswer::NoInput,
-            _ => MenuAnswer::Digit(rng.digit()),
+            Some(ExpectedInput::DirectDial(_)) if rng.one_in(2) => IvrInput::Digits(rng.number().into()),
+            _ if rng.one_in(4) => IvrInput::NoInput,
+            _ => IvrInput::Digit(rng.digit()),
         };
         answer_prompt(world, call, prompt, answer);
     } else if let Some(staff) = row.peers(row.legs[0].id).next() {

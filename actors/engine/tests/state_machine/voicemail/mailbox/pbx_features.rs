@@ -373,7 +373,7 @@ fn busy_or_unanswered_operator_returns_the_caller_to_the_mailbox() {
             world.advance(limits::EXTENSION_RING_MS);
         }
         assert!(is_in_mailbox(&world, call, "1002"));
-        answer_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_prompt(&mut world, call, IvrInput::NoInput);
         assert!(world.row(call).caller_recording().is_some());
     }
 }

@@ -17,7 +17,7 @@ use strowger_model::command::{Action, Command, CrmChange, Observation, Reply};
 use strowger_model::crm::formula::Formula;
 use strowger_model::crm::{FieldSpec, FieldType, KindSpec, Profile, RecordContent};
 use strowger_model::ids::{BlobId, CallId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, SegmentSpec, Site, Target,
 };
@@ -165,7 +165,7 @@ impl Centre {
         self.0.end_leg(call, self.0.far_leg(call), Cause::NORMAL);
         for digits in answers.into_iter().flatten() {
             let (leg, prompt) = (self.0.caller_leg(call), self.0.row(call).ivr().expect("the survey").run.prompt);
-            self.0.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: MenuAnswer::Digits(digits) }]);
+            self.0.observe(call, vec![Observation::MenuAnswered { leg, prompt, answer: IvrInput::Digits(digits) }]);
             self.0.run();
         }
         if self.0.is_live(call) {

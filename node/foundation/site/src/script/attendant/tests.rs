@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 
 use super::*;
 use crate::ParsedSite;
@@ -138,7 +138,7 @@ fn input_selects_only_permitted_targets() {
     ] {
         let caller = SimulatedCaller { keys: keys.to_owned(), ..SimulatedCaller::default() };
         let script = find_script(&site, entry).expect(entry);
-        let simulation = simulate(&site, script, caller, (&|_| true, &|_| MenuAnswer::NoInput));
+        let simulation = simulate(&site, script, caller, (&|_| true, &|_| IvrInput::NoInput));
         assert_eq!(simulation.destination, expected, "{entry} {keys}: {:?}", simulation.steps);
     }
 }
@@ -156,7 +156,7 @@ fn unsafe_or_ineffective_settings_are_rejected() {
         ("{when = 'n', is = '1', go = 'extension:{n}'}]", "final `go`"),
         ("{go = 'hang_up', otherwise = 'back'}]", "fixed target"),
         ("{directory = 'last'}]", "missing `otherwise`"),
-        ("{go = 'hang_up'}]\ndirect_dial = true", "`direct_dial` needs"),
+        ("{go = 'hang_up'}]\ndirect_dial = true", "`direct_dial` requires"),
     ] {
         let flow = format!("[[flow]]\nname = 'test'\nsteps = [{{set = 'n', to = '1'}}, {rest}");
         let error = read(&format!("{OFFICE}{ATTENDANT}{flow}")).map(drop).expect_err(rest).to_string();

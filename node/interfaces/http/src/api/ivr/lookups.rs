@@ -7,7 +7,7 @@ use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::LookupQuery;
 use strowger_model::ids::{LookupName, TenantId};
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits::LOOKUP_KEY_BYTES;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
@@ -42,13 +42,13 @@ pub async fn test(
 pub(crate) fn dry_run_resolver(
     context: &NodeContext,
     tenant: &TenantId,
-) -> impl Fn(&SimulatedLookup) -> MenuAnswer + Send + use<> {
+) -> impl Fn(&SimulatedLookup) -> IvrInput + Send + use<> {
     let (lookups, tenant) = (context.facade.lookups(), tenant.clone());
     let (runtime, deadline) = (tokio::runtime::Handle::current(), Instant::now() + limits::LOOKUP_TEST_TIMEOUT);
     move |lookup: &SimulatedLookup| {
         let in_time = Instant::now() < deadline;
         let Some(lookups) = lookups.clone().filter(|_| in_time) else {
-            return MenuAnswer::NoInput;
+            return IvrInput::NoInput;
         };
         match lookup.clone() {
             SimulatedLookup::Value(request) => runtime.block_on(lookups.query(tenant.clone(), request)),

@@ -16,8 +16,8 @@ pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u3
     let dialer = state.campaigns.get(key).map(|row| &row.dialer);
     let (answered, abandoned) = dialer.map_or((0, 0), |dialer| dialer.counts_on(today));
     Some(api::Dialer {
-        ringing: dialer.map_or(0, |dialer| count(dialer.surplus.len())),
-        surplus_allowed: state.surplus_budget(key),
+        ringing: dialer.map_or(0, |dialer| count(dialer.overdial.len())),
+        surplus_allowed: state.overdial_budget(key),
         ready_agents: count(state.ready_for_campaign(key).len()),
         answered,
         abandoned,

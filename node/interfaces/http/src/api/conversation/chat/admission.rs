@@ -78,9 +78,9 @@ impl Client {
         self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown_chat(self.account.name()))
     }
 
-    /// The maximum number of pictures per chat. It is zero below feature level 3, where the site configuration cannot
+    /// The maximum number of images per chat. It is zero below feature level 3, where the site configuration cannot
     /// disable uploads and files would pass through the Raft log.
-    pub(super) fn pictures_per_chat(&self) -> Result<usize, ApiError> {
+    pub(super) fn images_per_chat(&self) -> Result<usize, ApiError> {
         let count = self.spec()?.chat.pictures_per_chat;
         Ok(if self.context.state.read().has_level(3) { count } else { 0 })
     }

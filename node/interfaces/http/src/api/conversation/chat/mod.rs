@@ -38,7 +38,7 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/chat/attachment", post(attachment))
         .layer(DefaultBodyLimit::max(limits::CHAT_FRAME_BYTES))
         .layer(middleware::from_fn(error::enforce_timeout))
-        .route("/chat/picture", post(picture).options(preflight))
+        .route("/chat/picture", post(image).options(preflight))
         .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::map_response(cross_origin))
 }
@@ -99,16 +99,16 @@ async fn connect(
 }
 
 #[derive(Deserialize)]
-struct PictureQuery {
+struct ImageQuery {
     id: String,
     #[serde(default)]
     file: String,
 }
 
-/// Uploads a picture. The visitor's secret is sent as the bearer token.
-async fn picture(
+/// Uploads an image. The visitor's secret is sent as the bearer token.
+async fn image(
     client: Client,
-    Query(query): Query<PictureQuery>,
+    Query(query): Query<ImageQuery>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
@@ -117,7 +117,7 @@ async fn picture(
     let secret = secret.ok_or_else(|| {
         ApiError::bad_request("the visitor's secret is missing", "send it as `Authorization: Bearer SECRET`")
     })?;
-    Visitor::new(client, secret, "")?.send_picture(query.id, &query.file, body).await?;
+    Visitor::new(client, secret, "")?.send_image(query.id, &query.file, body).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

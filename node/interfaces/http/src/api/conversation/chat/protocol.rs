@@ -64,7 +64,8 @@ pub(super) enum Frame {
         greeting: String,
         callback: bool,
         text_max: usize,
-        picture_max: usize,
+        #[serde(rename = "picture_max")]
+        image_max: usize,
         nodes: Vec<String>,
     },
     Status {

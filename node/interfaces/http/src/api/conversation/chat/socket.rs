@@ -41,14 +41,11 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
         timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket)).await.map_err(|_| Disconnect::Closed)??;
     client.count_request()?;
     let (context, chat) = (client.context.clone(), client.spec()?.chat);
-    let picture_max = if client.pictures_per_chat()? > 0 { limits::CHAT_PICTURE_BYTES } else { 0 };
+    let image_max = if client.images_per_chat()? > 0 { limits::CHAT_IMAGE_BYTES } else { 0 };
     let visitor = Visitor::new(client, &hello.visitor, &hello.after)?;
     let (callback, text_max) = (!chat.callback_numbers.is_empty(), limits::CHAT_TEXT_CHARS);
-    send(
-        socket,
-        &Frame::Welcome { title: chat.title, greeting: chat.greeting, callback, text_max, picture_max, nodes },
-    )
-    .await?;
+    send(socket, &Frame::Welcome { title: chat.title, greeting: chat.greeting, callback, text_max, image_max, nodes })
+        .await?;
     event_loop(socket, &context, visitor, &hello).await
 }
 

@@ -1,4 +1,4 @@
-//! Picture uploads by visitors. All limits except file type and size are checked before the body is read.
+//! Image uploads by visitors. All limits except file type and size are checked before the body is read.
 
 use axum::body::{Body, Bytes, to_bytes};
 use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read};
@@ -16,8 +16,8 @@ use super::{REQUEST_ID, Visitor, check_length, has_ended};
 use crate::limits;
 
 impl Visitor {
-    /// Adds a picture to the open chat as a message. Returns after the commit; a repeated `id` stores nothing.
-    pub(in crate::api::conversation::chat) async fn send_picture(
+    /// Adds an image to the open chat as a message. Returns after the commit; a repeated `id` stores nothing.
+    pub(in crate::api::conversation::chat) async fn send_image(
         &self,
         id: String,
         name: &str,
@@ -28,19 +28,19 @@ impl Visitor {
         let chat = self.latest().await?.filter(|row| !has_ended(row));
         let chat = chat.ok_or_else(|| refused("no chat is open", "send a text message first"))?.id;
         let _permit = context.chat.upload(client.address, chat)?;
-        let sent = read_blocking(context, move |rows| picture_ids(rows, chat)).await?;
+        let sent = read_blocking(context, move |rows| image_ids(rows, chat)).await?;
         if sent.contains(&id) {
             // Drain the body, or a client that is still uploading would miss the response.
             return read_body(body).await.map(drop);
         }
-        let limit = client.pictures_per_chat()?;
+        let limit = client.images_per_chat()?;
         if sent.len() >= limit {
             return Err(refused(
                 &format!("the limit of {limit} images per chat has been reached"),
                 "ask the agent for another way to send it",
             ));
         }
-        client.check_rate_limit(Rate::Pictures(limits::CHAT_PICTURES_PER_HOUR))?;
+        client.check_rate_limit(Rate::Images(limits::CHAT_IMAGES_PER_HOUR))?;
         let bytes = read_body(body).await?;
         let (media_type, extension) = match image_type(&bytes) {
             Some(media_type @ "image/jpeg") => (media_type, "jpg"),
@@ -70,8 +70,8 @@ impl Visitor {
     }
 }
 
-/// The request ids of the visitor's pictures in a chat.
-fn picture_ids(rows: &dyn RowsRead, conversation: InteractionId) -> Vec<String> {
+/// The request ids of the visitor's images in a chat.
+fn image_ids(rows: &dyn RowsRead, conversation: InteractionId) -> Vec<String> {
     (1..u32::MAX)
         .map_while(|seq| read::message(rows, MessageId { conversation, seq }))
         .filter(|message| message.sender == MessageSender::Customer && !message.content.attachments.is_empty())
@@ -80,9 +80,9 @@ fn picture_ids(rows: &dyn RowsRead, conversation: InteractionId) -> Vec<String> 
 }
 
 async fn read_body(body: Body) -> Result<Bytes, ApiError> {
-    let what = match timeout(limits::CHAT_UPLOAD_TIMEOUT, to_bytes(body, limits::CHAT_PICTURE_BYTES)).await {
+    let what = match timeout(limits::CHAT_UPLOAD_TIMEOUT, to_bytes(body, limits::CHAT_IMAGE_BYTES)).await {
         Ok(Ok(bytes)) => return Ok(bytes),
-        Ok(Err(_)) => format!("the image is incomplete or larger than {} MiB", limits::CHAT_PICTURE_BYTES >> 20),
+        Ok(Err(_)) => format!("the image is incomplete or larger than {} MiB", limits::CHAT_IMAGE_BYTES >> 20),
         Err(_) => "the upload timed out".to_owned(),
     };
     Err(refused(&what, "send a smaller image"))
@@ -99,5 +99,5 @@ fn file_name(client_name: &str, extension: &str) -> String {
 }
 
 fn refused(what: &str, next: &str) -> ApiError {
-    ApiError::new(code::CHAT_PICTURE, what, next)
+    ApiError::new(code::CHAT_IMAGE, what, next)
 }

@@ -6,7 +6,7 @@ use strowger_model::command::Observation;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, FlowName, MailboxName, QueueName, RecordingId};
 use strowger_model::ivr::announcement::DtmfDigit;
-use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::IvrInput;
 use strowger_model::limits;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
@@ -53,7 +53,7 @@ fn caller_audio(world: &World, call: CallId) -> Audio {
     leg_audio(world, call, world.caller_leg(call))
 }
 
-pub fn answer_current_prompt(world: &mut World, call: CallId, answer: MenuAnswer) {
+pub fn answer_current_prompt(world: &mut World, call: CallId, answer: IvrInput) {
     let (prompt, _) = world.row(call).prompt().expect("the caller is prompted");
     let leg = world.caller_leg(call);
     let answered = Observation::MenuAnswered { leg, prompt, answer };
@@ -63,12 +63,12 @@ pub fn answer_current_prompt(world: &mut World, call: CallId, answer: MenuAnswer
 
 fn press(world: &mut World, call: CallId, digit: char) {
     let digit = DtmfDigit::parse(digit).expect("valid DTMF digit");
-    answer_current_prompt(world, call, MenuAnswer::Digit(digit));
+    answer_current_prompt(world, call, IvrInput::Digit(digit));
 }
 
 /// Lets the prompt finish, records for `ms`, then presses #.
 fn speak_for(world: &mut World, call: CallId, ms: u64) {
-    answer_current_prompt(world, call, MenuAnswer::NoInput);
+    answer_current_prompt(world, call, IvrInput::NoInput);
     world.advance(ms);
     press(world, call, '#');
 }
@@ -105,7 +105,7 @@ fn answer_is_recorded_and_the_flow_continues() {
     let call = world.call("+4930555", "5001");
     assert!(matches!(caller_audio(&world, call), Audio::MenuPrompt(..)));
     assert_eq!(world.observed[&call].recorded_legs, None, "the prompt is not recorded");
-    answer_current_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_current_prompt(&mut world, call, IvrInput::NoInput);
     assert!(matches!(caller_audio(&world, call), Audio::Mailbox(MailboxAudio::Tone, _)));
     let recorded = world.observed[&call].recorded_legs.clone().expect("recording has started");
     assert_eq!(recorded.silence_ms, Some(4_000));
@@ -159,7 +159,7 @@ fn caller_reviews_recording_before_voicemail_delivery() {
     press(&mut world, call, '1');
     let playback = MailboxAudio::Recorded(first);
     assert!(matches!(caller_audio(&world, call), Audio::Mailbox(audio, _) if audio == playback));
-    answer_current_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_current_prompt(&mut world, call, IvrInput::NoInput);
     press(&mut world, call, '2');
     world.advance(2_000);
     press(&mut world, call, '#');
@@ -254,7 +254,7 @@ fn recording_is_kept_when_the_caller_hangs_up() {
     site.recordings.days = 1;
     let mut world = world(site);
     let call = world.call("+4930555", "5001");
-    answer_current_prompt(&mut world, call, MenuAnswer::NoInput);
+    answer_current_prompt(&mut world, call, IvrInput::NoInput);
     world.advance(3_000);
     let answer = world.row(call).caller_recording().expect("recording has started");
     world.caller_hangs_up(call);
@@ -273,7 +273,7 @@ fn recording_quota_is_enforced_and_halved_for_unauthenticated_callers() {
     for (from, is_recorded) in [("+4930555", true), ("claims +4930556", false), ("+4930557", true), ("+4930558", false)]
     {
         let call = world.call(from, "5001");
-        answer_current_prompt(&mut world, call, MenuAnswer::NoInput);
+        answer_current_prompt(&mut world, call, IvrInput::NoInput);
         assert_eq!(world.row(call).caller_recording().is_some(), is_recorded, "{from}");
     }
 }
