@@ -10,6 +10,7 @@ mod announcements;
 mod audio;
 mod dtmf;
 mod dtmf_sender;
+mod handover;
 mod ivr;
 mod recording;
 mod teardown;
@@ -127,6 +128,7 @@ pub struct CallState {
     resuming_since: Option<Instant>,
     /// The progress of confirming the admission.
     admission: admission::Admission,
+    handover: handover::HandoverReports,
     /// In-call DTMF collected so far.
     digit_buffer: DigitBuffer,
     dtmf_sender: dtmf_sender::DtmfSender,
@@ -498,6 +500,7 @@ impl CallState {
         self.confirm_admission(row, myself);
         if let Some(row) = row {
             self.send_queued_dtmf(row, myself);
+            self.report_handover(row, myself);
         }
         let all_gone = self.observed.legs.values().all(|leg| leg.phase == LegPhase::Gone);
         row.is_none() && all_gone

@@ -140,3 +140,6 @@ pub const PROBES_MAX: usize = 768;
 
 /// Campaign calls that a node requests at once, so that one due call does not start a stampede of idle agents.
 pub const DIALS_MAX: usize = 2;
+
+/// How often a call in a handover round checks its pending INVITEs.
+pub const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -11,6 +11,7 @@ use strowger_model::call::join::OtherLeg;
 use strowger_model::call::quality::LegQuality;
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause, Codec};
+use strowger_model::cluster::handover::LegHandover;
 use strowger_model::command::Observation;
 use strowger_model::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
 use strowger_model::ivr::announcement::DtmfDigit;
@@ -193,6 +194,10 @@ pub trait Legs: Send + Sync + 'static {
     fn resume(&self, call: &CallRow, leg: LegId, may_wait: bool) -> bool;
 
     fn invite(&self, call: &CallRow, leg: LegId);
+
+    /// Whether and how another node can continue this unanswered leg; `None` while that is not known yet. The result is
+    /// equal for as long as the transaction is unchanged.
+    fn prepare_handover(&self, leg: LegId) -> Option<LegHandover>;
 
     /// Signals ringing to the caller: 180, or 183 with early media from `early`.
     fn alert(&self, leg: LegId, early: Option<LegId>);

@@ -1,14 +1,14 @@
 //! API client with failover. Requests go to the attached node first, then to the others in order; configured nodes come
 //! before those discovered by [`crate::discovery`].
 //!
-//! A read fails over whenever there is no response. A write fails over only if it definitely was not executed (no
+//! A read fails over whenever there is no response, or a stale one. A write fails over only if it definitely was not executed (no
 //! connection, or 503), or if its idempotency key makes a retry safe.
 
 mod retry;
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -36,7 +36,14 @@ pub struct Client {
     read_timeout: Option<Duration>,
     /// Percent-encoded audit reason sent with writes.
     reason: Option<String>,
+    /// Reads ask for the node's own state, and do not fail over from a node without quorum.
+    reads_locally: bool,
+    /// A node without quorum whose response had to be used.
+    stale_source: Arc<OnceLock<Endpoint>>,
 }
+
+/// Stands in for 200 if the response is marked as stale (RFC 9110 §15.3.4).
+const STALE: u16 = 203;
 
 /// An attempt that got no response.
 struct AttemptError {
@@ -56,6 +63,8 @@ impl Client {
             access: Arc::new(access),
             attached: Arc::new(AtomicUsize::new(0)),
             reason: None,
+            reads_locally: false,
+            stale_source: Arc::default(),
             read_timeout: None,
         })
     }
@@ -68,6 +77,8 @@ impl Client {
             access: Arc::clone(&self.access),
             attached: Arc::new(AtomicUsize::new(self.attached())),
             reason: self.reason.clone(),
+            reads_locally: false,
+            stale_source: Arc::clone(&self.stale_source),
             read_timeout: None,
         })
     }
@@ -75,6 +86,16 @@ impl Client {
     pub fn with_read_timeout(self, timeout: Duration) -> Self {
         let read_timeout = Some(timeout);
         Self { read_timeout, ..self }
+    }
+
+    /// For live views, which are refreshed so often that a read need not be linearizable.
+    pub fn with_local_reads(self) -> Self {
+        Self { reads_locally: true, ..self }
+    }
+
+    /// A node that answered without quorum, when no node with quorum did.
+    pub fn stale_source(&self) -> Option<&Endpoint> {
+        self.stale_source.get()
     }
 
     /// Sets the audit reason sent with writes.
@@ -140,7 +161,7 @@ impl Client {
     /// Whether `endpoint` serves `path` and accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
         let response = self.attempt(endpoint, "GET", path, None, None);
-        matches!(response, Ok((200, _)))
+        matches!(response, Ok((200 | STALE, _)))
     }
 
     /// Sends a GET to a path saved from [`Request::target`].
@@ -266,7 +287,7 @@ impl Client {
         body: Option<&dyn Payload>,
     ) -> Result<(Endpoint, u16, String), Failure> {
         let mut tried = Vec::new();
-        let mut unavailable = None;
+        let (mut unavailable, mut stale) = (None, None);
         let (key, started) = ((method != "GET").then(retry::new_key), Instant::now());
         let send = |endpoint: &Endpoint| self.attempt(endpoint, method, path, body, key.as_deref());
         for (index, endpoint) in self.failover_order() {
@@ -281,6 +302,7 @@ impl Client {
                 Ok((503, text)) => {
                     unavailable = unavailable.or(Some(failure_from_response(&endpoint, 503, &text)));
                 }
+                Ok((STALE, text)) if !self.reads_locally => stale = stale.or(Some((endpoint, text))),
                 Ok((status, text)) => {
                     self.attach(index);
                     return Ok((endpoint, status, text));
@@ -290,6 +312,10 @@ impl Client {
                 }
                 Err(error) => tried.push(format!("{endpoint} {}", error.reason)),
             }
+        }
+        if let Some((endpoint, text)) = stale {
+            self.stale_source.get_or_init(|| endpoint.clone());
+            return Ok((endpoint, STALE, text));
         }
         Err(unavailable.unwrap_or(Failure::NoNode { tried: tried.join(", ") }))
     }
@@ -309,6 +335,7 @@ impl Client {
             ("Authorization", bearer),
             (strowger_api::REASON_HEADER, reason),
             (strowger_api::IDEMPOTENCY_KEY_HEADER, key.map(str::to_owned)),
+            ("Prefer", self.reads_locally.then(|| strowger_api::PREFER_LOCAL_READ.to_owned())),
         ];
         let headers = headers.into_iter().filter_map(|(name, value)| Some((name, value?)));
         let response = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
@@ -343,7 +370,10 @@ impl Client {
             }
         };
         let mut response = response.map_err(|error| classify_error(&error))?;
-        let status = response.status().as_u16();
+        let status = match response.status().as_u16() {
+            200 if response.headers().contains_key(strowger_api::STALE_HEADER) => STALE,
+            status => status,
+        };
         let text = response
             .body_mut()
             .with_config()

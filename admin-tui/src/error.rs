@@ -105,6 +105,9 @@ pub enum Failure {
     /// A draining node still has calls when the timeout expires.
     #[error("{node} has {calls} calls")]
     Draining { node: String, calls: u64 },
+    /// A drill would endanger the service.
+    #[error("no redundancy to spare: {why}")]
+    NoRedundancy { why: String },
     /// A command needs a terminal.
     #[error("terminal: {why}")]
     Terminal { why: String },
@@ -143,9 +146,11 @@ impl Failure {
             Self::Usage { .. } | Self::Address { .. } | Self::Terminal { .. } => Exit::Usage,
             Self::NoNode { .. } | Self::NoResponse { .. } | Self::Draining { .. } => Exit::Unreachable,
             Self::Api { exit, .. } => *exit,
-            Self::InvalidResponse { .. } | Self::ChecksFailed { .. } | Self::Untrusted { .. } | Self::Write { .. } => {
-                Exit::Refused
-            }
+            Self::InvalidResponse { .. }
+            | Self::ChecksFailed { .. }
+            | Self::NoRedundancy { .. }
+            | Self::Untrusted { .. }
+            | Self::Write { .. } => Exit::Refused,
             Self::Site { .. } | Self::Attachment { .. } | Self::CustomerFile { .. } | Self::Secret { .. } => {
                 Exit::InvalidFile
             }
@@ -210,6 +215,18 @@ impl Failure {
             Self::ChecksFailed { failed, checks } => {
                 problem("SW0908", &format!("{failed} of {checks} checks failed"), None, "see the failed checks")
             }
+            Self::Draining { node, calls: 0 } => problem(
+                "SW0913",
+                &format!("{node} still holds leadership or a service address, and continues draining"),
+                None,
+                "wait and retry; `strowger node list` shows which",
+            ),
+            Self::NoRedundancy { why } => problem(
+                "SW0914",
+                &format!("the cluster has no redundancy to spare: {why}"),
+                None,
+                "run the drill when at least three nodes are up and healthy; see `strowger doctor`",
+            ),
             Self::Draining { node, calls } => problem(
                 "SW0913",
                 &format!("{node} still has {calls} calls and continues draining"),

@@ -178,6 +178,9 @@ pub const HASH_PAUSE: Duration = Duration::from_millis(120);
 /// How often `node drain` checks the number of calls on the node.
 pub const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// How long a drill lets moved calls run before it reads their audio gaps, and a returned node settle.
+pub const DRILL_SETTLE: Duration = Duration::from_secs(2);
+
 /// Smallest terminal the console draws on.
 pub const TERMINAL_MIN: (u16, u16) = (60, 12);
 

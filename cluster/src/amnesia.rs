@@ -320,7 +320,11 @@ pub async fn check(core: Arc<Core>) {
         if let Some(reason) = core.build_conflict(&checkers, needed) {
             return core.fence_off(reason);
         }
-        let confirmed_by = core.confirmed_by.lock().clone();
+        let mut confirmed_by = core.confirmed_by.lock().clone();
+        // A learner is outside the majority that stored this node's previous incarnation.
+        for member in core.members().iter().filter(|member| !checkers.contains(&member.node)) {
+            confirmed_by.remove(&member.node);
+        }
         if confirmed_by.len() >= needed {
             core.amnesia_checked.store(true, Ordering::Release);
             core.raft.runtime_config().elect(true);

@@ -31,6 +31,7 @@ use crate::limits;
 use crate::liveness::{Peers, crash_detector, election, silence};
 use crate::proposal_queue::ProposalQueue;
 use crate::propose::{ProposalOrigin, ProposalPriority};
+use crate::raft::commit_notify::AwaitedCommits;
 use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
@@ -558,12 +559,13 @@ async fn start(
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
     }
-    let match_indexes = MatchIndexes::default();
+    let (match_indexes, awaited_commits) = (MatchIndexes::default(), AwaitedCommits::default());
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
         log: log.clone(),
         match_indexes: match_indexes.clone(),
+        awaited_commits: awaited_commits.clone(),
         is_proposer_local: config.is_proposer_local,
     };
     let raft = Raft::new(identity.node, settings, network, log.clone(), applier.clone())
@@ -584,6 +586,10 @@ async fn start(
         raft,
         log,
         match_indexes,
+        awaited_commits,
+        read_rounds: Default::default(),
+        health: Default::default(),
+        leader_vote: watch::Sender::new(None),
         applier,
         clock: outputs.clock.clone(),
         outputs,
@@ -677,6 +683,8 @@ fn spawn_tasks(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("availability", core, availability::report_periodically);
     spawn("log-compaction", core, crate::raft::log_size::enforce_limit);
     spawn("disk-stalls", core, core::watch_disk_stalls);
+    spawn("health", core, crate::health::monitor);
+    spawn("write-pressure", core, crate::health::watch_write_pressure);
     spawn("learner-promotion", core, membership::promote_learners);
     spawn("peer-discovery", core, membership::announce_self);
     spawn("ca-replication", core, crate::ca_rotation::replicate);

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use strowger_lease::{ClusterClock, HeartbeatTracker, LeaseRequest, LeaseResponse, Leases};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use strowger_supervisor::task;
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::availability::Availability;
@@ -27,10 +27,11 @@ use crate::liveness::crash_detector::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, previous_leases, silence};
 use crate::proposal_queue::ProposalQueue;
+use crate::raft::commit_notify::AwaitedCommits;
 use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
-use crate::raft::{Raft, StoredMembership, wall_clock_ms};
+use crate::raft::{Raft, StoredMembership, Vote, wall_clock_ms};
 use crate::store::Store;
 use crate::store::keys::GroupId;
 use crate::ticker;
@@ -50,6 +51,12 @@ pub struct Core {
     pub raft: Raft,
     pub log: LogStore,
     pub match_indexes: MatchIndexes,
+    pub awaited_commits: AwaitedCommits,
+    pub(crate) read_rounds: crate::read_index::ReadRounds,
+    pub(crate) health: crate::health::Health,
+    /// The highest vote seen in an append request. Raft reports a new leader only after syncing that vote, and on a slow
+    /// disk this node's lease would expire meanwhile.
+    pub leader_vote: watch::Sender<Option<Vote>>,
     pub applier: Applier,
     pub outputs: ApplyOutputs,
     pub syncs: Arc<AtomicU64>,
@@ -119,7 +126,24 @@ impl Core {
 
     /// The current leader, as far as this node knows.
     pub fn leader(&self) -> Option<NodeNumber> {
-        self.raft.metrics().borrow_watched().current_leader
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        self.newer_leader(&metrics.vote).or(metrics.current_leader)
+    }
+
+    /// A leader that has contacted this node, and was elected after `vote`.
+    pub(crate) fn newer_leader(&self, vote: &Vote) -> Option<NodeNumber> {
+        self.leader_vote.borrow().filter(|seen| seen > vote).map(|seen| seen.leader_id.node_id)
+    }
+
+    pub(crate) fn observe_leader_vote(&self, vote: Vote) {
+        self.leader_vote.send_if_modified(|seen| {
+            let is_newer = Some(vote) > *seen;
+            if is_newer {
+                *seen = Some(vote);
+            }
+            is_newer
+        });
     }
 
     /// The RTT added to election timeouts to allow for distant peers.
@@ -134,7 +158,9 @@ impl Core {
         let last_applied_leader = *self.outputs.last_applied_leader.lock();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader == Some(self.node) && last_applied_leader == Some(metrics.vote.leader_id)
+        metrics.current_leader == Some(self.node)
+            && self.newer_leader(&metrics.vote).is_none()
+            && last_applied_leader == Some(metrics.vote.leader_id)
     }
 
     /// Whether `node` is alive, as far as this node knows.
@@ -231,7 +257,7 @@ impl Core {
             .collect();
         ClusterStats {
             term: metrics.current_term,
-            leader: metrics.current_leader,
+            leader: self.newer_leader(&metrics.vote).or(metrics.current_leader),
             applied: *self.outputs.applied.borrow(),
             last_log: last,
             lag,
@@ -245,6 +271,8 @@ impl Core {
             snapshots_started: self.outputs.stats.started.load(Ordering::Relaxed),
             clock_offset_ms: self.leases.own_offset(),
             commits: self.commits.stats(),
+            vitals: self.health.vitals(),
+            write_pressure: self.health.write_pressure(),
         }
     }
 
@@ -268,11 +296,21 @@ impl Core {
     }
 
     pub async fn wait_leader_change(&self, leader: NodeNumber) {
-        let mut metrics = self.raft.server_metrics();
-        while metrics.borrow_and_update().current_leader == Some(leader) {
-            if metrics.changed().await.is_err() {
-                // Raft has stopped, so the leader can no longer change.
-                return std::future::pending().await;
+        let (mut metrics, mut seen) = (self.raft.server_metrics(), self.leader_vote.subscribe());
+        loop {
+            let (vote, current) = {
+                let latest = metrics.borrow_and_update();
+                (latest.vote, latest.current_leader)
+            };
+            if self.newer_leader(&vote).or(current) != Some(leader) {
+                return;
+            }
+            tokio::select! {
+                _ = seen.changed() => {}
+                changed = metrics.changed() => if changed.is_err() {
+                    // Raft has stopped, so the leader can no longer change.
+                    return std::future::pending().await;
+                },
             }
         }
     }
@@ -514,7 +552,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     }
 }
 
-/// The eligible live voter with the most complete log and no clock skew.
+/// The eligible live voter with the most complete log that is neither degraded nor has clock skew.
 pub fn eligible_successor(core: &Core, is_eligible: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
     let skewed: BTreeSet<NodeNumber> = core
         .leases
@@ -523,7 +561,7 @@ pub fn eligible_successor(core: &Core, is_eligible: impl Fn(NodeNumber) -> bool)
         .filter(|(_, offset)| offset.abs() > limits::CLOCK_OFFSET_MAX_MS)
         .map(|(node, _)| node)
         .collect();
-    core.pick_successor(|node| !skewed.contains(&node) && is_eligible(node))
+    core.pick_successor(|node| !skewed.contains(&node) && !core.health.is_peer_degraded(node) && is_eligible(node))
 }
 
 async fn step_down(core: &Core) {

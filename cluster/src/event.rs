@@ -8,6 +8,7 @@ use std::time::Instant;
 use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::commit_latency::CommitStats;
+use crate::{Vitals, WritePressure};
 
 /// Whether a peer is alive, as far as this node knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,4 +148,6 @@ pub struct ClusterStats {
     /// Estimated offset of this node's clock from the leader's, in milliseconds.
     pub clock_offset_ms: i64,
     pub commits: CommitStats,
+    pub vitals: Vitals,
+    pub write_pressure: WritePressure,
 }

@@ -97,6 +97,8 @@ fn wire_encodings_are_stable() {
         .with::<BootstrapReply>("BootstrapReply")
         .with::<JoinToken>("Token")
         .with::<BuildAnnouncement>("BuildAnnouncement")
+        .with::<crate::read_index::ReadProbe>("ReadProbe")
+        .with::<crate::health::HealthReport>("HealthReport")
         .check("wire");
 }
 
@@ -122,6 +124,8 @@ fn stream_kind_numbers_are_stable() {
         "Availability",
         "Repair",
         "Ca",
+        "ReadIndex",
+        "Health",
     ];
     for (number, name) in (1..).zip(names) {
         let kind = StreamKind::from_byte(number).map(|kind| format!("{kind:?}"));

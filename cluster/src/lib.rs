@@ -14,6 +14,8 @@
 //! | `raft` | the openraft integration |
 //! | `transport` | mutually authenticated QUIC between the nodes |
 //! | `liveness` | crash detector, leases, forced elections, clock offsets |
+//! | `health` | compares this node's latencies with its peers' |
+//! | `read_index` | linearizable reads |
 //! | `pre_auth` | limits unauthenticated connections |
 //! | `clock` | cluster time |
 //! | [`commit_latency`] | commit latency histogram |
@@ -45,6 +47,7 @@ pub mod error;
 pub mod event;
 #[cfg(test)]
 mod frozen;
+mod health;
 pub mod identity;
 pub mod journal;
 pub mod limits;
@@ -57,6 +60,7 @@ mod pre_auth;
 mod proposal_queue;
 mod propose;
 mod raft;
+mod read_index;
 pub mod repair;
 pub mod scrub;
 mod server;
@@ -72,3 +76,5 @@ pub use compatibility::Build;
 pub use config::{ClusterConfig, Timing};
 pub use error::{CaError, CallError, IdentityError, JoinError, MemberError, OpenError, StoreError};
 pub use event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member, Role};
+pub use store::WritePressure;
+pub use strowger_lease::{Degradation, Symptom, Vitals};

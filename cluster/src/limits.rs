@@ -224,6 +224,23 @@ pub const DISK_STALL_MAX: Duration = Duration::from_secs(5);
 /// How often the duration of writes is checked.
 pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Timeout of one attempt to get a read index.
+pub const READ_ROUND_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Commit notifications that wait for Raft. Further ones are dropped, and the next heartbeat replaces them.
+pub const NOTIFICATIONS_QUEUED_MAX: usize = 256;
+
+/// How often a node samples its own latencies. After packet loss it also reports this often, to measure the links.
+pub const HEALTH_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a node otherwise reports its latencies to its peers.
+pub const HEALTH_REPORT_INTERVAL: Duration = Duration::from_millis(250);
+/// A peer's report is ignored after this time.
+pub const HEALTH_REPORT_TTL: Duration = Duration::from_secs(2);
+/// An idle node syncs its disk this often, to measure it.
+pub const DISK_PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// How often RocksDB's compaction backlog is read.
+pub const WRITE_PRESSURE_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Tasks that wait for a cluster event recheck after this time, in case one was lost.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -62,7 +62,7 @@ impl Core {
             node: *node,
             address: peer.address.clone(),
             role: if is_voter(node) { Role::Voter } else { Role::Learner },
-            leader: metrics.current_leader == Some(*node),
+            leader: self.newer_leader(&metrics.vote).or(metrics.current_leader) == Some(*node),
             liveness: self.liveness(*node),
             lag: lag(*node),
         };

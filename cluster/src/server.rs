@@ -84,6 +84,11 @@ impl Core {
             StreamKind::OtherLeader => Ok(encode(&self.since_other_leader(from, &decode_request(&body)?))),
             StreamKind::Silence => Ok(encode(&self.handle_silence_query(&decode_request(&body)?))),
             StreamKind::Position => Ok(encode(&Position(self.log.last()))),
+            StreamKind::ReadIndex => Ok(encode(&self.answer_reader(from).await)),
+            StreamKind::Health => {
+                self.health.record(from, decode_request(&body)?);
+                Ok(Vec::new())
+            }
             StreamKind::Remove => encode_reply(self.remove_as_leader(decode_request(&body)?).await),
             StreamKind::Availability => {
                 self.availability.record(from, decode_request(&body)?);
@@ -104,6 +109,7 @@ impl Core {
 
     async fn serve_append(&self, request: AppendEntriesRequest<Types>) -> Result<Vec<u8>, String> {
         let last = request.last_log_id();
+        self.observe_leader_vote(request.vote);
         let result = self.raft.append_entries(request).await;
         encode_reply(result.map(|result| AppendEntriesResponse::new(result, last)))
     }

@@ -24,6 +24,7 @@ fn checkpoint_secret_and_message_encodings_are_stable() {
     let read = |bytes: &[u8]| encoding::decode::<Checkpoint>(bytes).ok();
     let listing = listing.with_positional_type("CheckpointInOrder", 59, encoding::encode_positional, read);
     let listing = add::<KeyedCheckpoint>(listing, "WithKeys");
+    let listing = add::<strowger_telephony::RingingCheckpoint>(listing, "RingingCheckpoint");
     let listing = add::<DigestHashes>(listing, "Hashes");
     let listing = add::<PeerRelayMessage>(listing, "Forward");
     let listing = add::<PeerRequest>(listing, "PeerRequest");

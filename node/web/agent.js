@@ -29,7 +29,7 @@ const CLOCK_MS = 500;
 async function loadDesk() {
   const previous = store.desk;
   /** @type {Desk} */
-  const desk = await store.link.read('/v1/desk');
+  const desk = await store.link.readLive('/v1/desk');
   Object.assign(store, { desk, receivedAt: Date.now() });
   useZone(desk.timezone);
   redraw();

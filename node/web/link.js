@@ -102,6 +102,11 @@ export class Link {
     return this.#hedge(path, { cache: 'no-store' });
   }
 
+  /** Reads a live view from the node's own state, which is as recent as its event stream. */
+  readLive(path) {
+    return this.#hedge(path, { cache: 'no-store', headers: { Prefer: 'local-read' } });
+  }
+
   /** Reads a path that may be slow, such as a search. Audio is returned as a Blob. */
   search(path) {
     return this.#ask(path, { cache: 'no-store' }, COMMIT_MS, true);

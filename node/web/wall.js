@@ -200,7 +200,7 @@ async function start() {
   let learnedAt = 0;
   for (;;) {
     try {
-      draw(await link.read('/v1/board'));
+      draw(await link.readLive('/v1/board'));
       heardAt = Date.now();
       if (heardAt - learnedAt > LEARN_MS) {
         await link.learnNodes();

@@ -92,6 +92,15 @@ impl Api {
         read_response(request.header("authorization", bearer).call())
     }
 
+    /// As [`Self::get`], but from the node's own state, which may miss the latest writes.
+    ///
+    /// # Errors
+    /// The transport's error if there was no response.
+    pub fn get_local(&self, path: &str) -> Result<ApiResponse, String> {
+        let request = self.agent.get(format!("{}{path}", self.base)).header("prefer", "local-read");
+        read_response(request.header("authorization", format!("Bearer {}", self.token)).call())
+    }
+
     /// The body of `GET path`, which may be binary.
     ///
     /// # Errors

@@ -1,8 +1,10 @@
-//! A linearizability checker (Herlihy and Wing) for histories of a single register. It uses Wing and Gong's search,
-//! with Lowe's memoisation of visited states.
+//! Checks histories of a single register for linearizability, with the Wing-Gong-Lowe checker of `todc-utils`.
 
-use std::collections::BTreeSet;
 use std::time::Instant;
+
+use todc_utils::linearizability::WGLChecker;
+use todc_utils::linearizability::history::{Action, History};
+use todc_utils::specifications::Specification;
 
 /// A client's read or write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,91 +27,45 @@ pub struct Operation {
     pub access: Access,
 }
 
+struct Register;
+
+impl Specification for Register {
+    type State = String;
+    type Operation = Access;
+
+    fn init() -> String {
+        String::new()
+    }
+
+    fn apply(access: &Access, state: &String) -> (bool, String) {
+        match access {
+            Access::Write(value) => (true, value.clone()),
+            Access::Read(value) => (value == state, state.clone()),
+        }
+    }
+}
+
 /// Checks that the history is linearizable for a register that starts at `initial`.
 ///
 /// # Errors
-/// If it is not linearizable. The message lists the operations around the first one that cannot be linearized.
+/// If it is not. The message lists the history.
 pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
-    let mut sorted: Vec<&Operation> = operations.iter().collect();
-    sorted.sort_by_key(|operation| operation.started);
-    let mut search = Search { operations: &sorted, visited: BTreeSet::new(), furthest: 0 };
-    let done = vec![false; sorted.len()];
-    if search.linearize(done, initial.to_owned()) {
+    let (setup, now) = (Access::Write(initial.to_owned()), Instant::now());
+    let never = operations.iter().map(|operation| operation.ended.unwrap_or(operation.started)).fold(now, Instant::max);
+    // Each operation is its own process. Calls come first and the sort is stable, so operations that touch overlap.
+    let numbered = || (1..).zip(operations);
+    let calls = numbered().map(|(process, op)| (op.started, process, Action::Call(op.access.clone())));
+    let responses =
+        numbered().map(|(process, op)| (op.ended.unwrap_or(never), process, Action::Response(op.access.clone())));
+    let mut events: Vec<_> = calls.chain(responses).collect();
+    events.sort_by_key(|(at, ..)| *at);
+    let mut actions = vec![(0, Action::Call(setup.clone())), (0, Action::Response(setup))];
+    actions.extend(events.iter().map(|(_, process, action)| (*process, action.clone())));
+    if WGLChecker::<Register>::is_linearizable(History::from_actions(actions)) {
         return Ok(());
     }
-    let from = search.furthest.saturating_sub(6);
-    let lines: Vec<String> = sorted[from..].iter().take(20).map(|operation| describe(operation, sorted[0])).collect();
-    Err(format!("not linearizable, from operation {from}:\n{}", lines.join("\n")))
-}
-
-fn describe(operation: &Operation, first: &Operation) -> String {
-    let ms = |at: Instant| at.saturating_duration_since(first.started).as_millis();
-    let ended = operation.ended.map_or("?".to_owned(), |at| ms(at).to_string());
-    format!("  {:>6} to {ended:>6} ms {:?}", ms(operation.started), operation.access)
-}
-
-struct Search<'a> {
-    operations: &'a [&'a Operation],
-    visited: BTreeSet<(Vec<bool>, String)>,
-    furthest: usize,
-}
-
-impl Search<'_> {
-    /// Depth-first search, since one round's history is short and few of its operations overlap.
-    fn linearize(&mut self, mut done: Vec<bool>, mut value: String) -> bool {
-        loop {
-            let Some(deadline) = self.earliest_end(&done) else {
-                return true;
-            };
-            let mut writes: Vec<usize> = Vec::new();
-            let mut read = None;
-            for (index, operation) in self.operations.iter().enumerate() {
-                if done[index] || operation.started > deadline {
-                    continue;
-                }
-                match &operation.access {
-                    Access::Read(observed) if *observed == value => read = read.or(Some(index)),
-                    Access::Read(_) => {}
-                    Access::Write(_) => writes.push(index),
-                }
-            }
-            // A read of the current value has no effect, so it can always be linearized first.
-            if let Some(index) = read {
-                done[index] = true;
-                continue;
-            }
-            let count = done.iter().filter(|done| **done).count();
-            self.furthest = self.furthest.max(count);
-            if !self.visited.insert((done.clone(), value.clone())) {
-                return false;
-            }
-            let Some((last, others)) = writes.split_last() else {
-                return false;
-            };
-            for index in others {
-                let mut next = done.clone();
-                next[*index] = true;
-                if self.linearize(next, self.value_of(*index)) {
-                    return true;
-                }
-            }
-            done[*last] = true;
-            value = self.value_of(*last);
-        }
-    }
-
-    fn value_of(&self, index: usize) -> String {
-        match &self.operations[index].access {
-            Access::Write(value) | Access::Read(value) => value.clone(),
-        }
-    }
-
-    /// The earliest end time among the operations not yet linearized; the next one to be linearized must have started
-    /// by then. `None` once all completed operations are linearized.
-    fn earliest_end(&self, done: &[bool]) -> Option<Instant> {
-        let pending = self.operations.iter().zip(done).filter(|(_, done)| !**done);
-        pending.filter_map(|(operation, _)| operation.ended).min()
-    }
+    let lines = events.iter().map(|(at, process, action)| format!("\n  {:?} #{process} {action:?}", *at - events[0].0));
+    Err(format!("not linearizable:{}", String::from_iter(lines)))
 }
 
 #[cfg(test)]

@@ -295,6 +295,13 @@ impl NetnsCluster {
         self.run_all(&[number]);
     }
 
+    /// As [`Self::run`], with further environment variables.
+    pub fn run_with(&mut self, number: u8, environment: &[(&str, &str)]) {
+        let process = Process::spawn(self.daemon_command(number, &["run"]).envs(environment.iter().copied()));
+        self.nodes[index_of(number)] = Some(process);
+        self.node(number).wait_ready(self.id(number));
+    }
+
     /// Starts all these nodes before waiting for any to be ready, since readiness needs a quorum.
     pub fn run_all(&mut self, numbers: &[u8]) {
         for number in numbers {

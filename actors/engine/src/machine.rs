@@ -719,7 +719,7 @@ impl Engine {
             Deadline::Callback(id) => self.on_callback_deadline(id),
             Deadline::Usage(tenant, extension) => self.on_usage_deadline(&(tenant, extension)),
             // These are evaluated on every command.
-            Deadline::Hours(..) | Deadline::Failback | Deadline::RedateSweep => {}
+            Deadline::Hours(..) | Deadline::Failback | Deadline::Handover | Deadline::RedateSweep => {}
             Deadline::Token(id) => self.on_token_deadline(id),
             Deadline::Subscription(tenant, by, tag) => {
                 self.on_subscription_deadline((tenant, by, tag));

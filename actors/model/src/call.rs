@@ -42,6 +42,7 @@ use crate::call::quality::LegQuality;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::segment::Segment;
 use crate::call::stage::{Bridged, CallbackDial, Stage};
+use crate::cluster::handover::LegHandover;
 pub use crate::codec::Codec;
 use crate::crm::ScreenPop;
 use crate::desktop::notes::WrapUpSummary;
@@ -287,6 +288,12 @@ pub struct LegRow {
     /// The epoch of its INVITE, if it kept ringing across a failover.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub invite_epoch: Option<u32>,
+    /// The owner's report in the current handover round. `Pinned` outlasts the round.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub handover: Option<LegHandover>,
+    /// The checkpoint of its pending INVITE, from a previous owner's handover.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::optional_bytes")]
+    pub pending_invite: Option<Vec<u8>>,
 }
 
 /// The state specific to an emergency call.
@@ -366,6 +373,12 @@ pub struct CallRow {
     /// was not rejected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed_since: Option<TimeMs>,
+    /// The log index at which it joined the open handover round. Its owner sends no new INVITE meanwhile.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub handover_round: Option<u64>,
+    /// When it last moved to another owner.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub moved_at: Option<TimeMs>,
     pub from: Caller,
     /// Dialled number.
     pub to: String,

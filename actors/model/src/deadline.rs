@@ -80,4 +80,6 @@ pub enum Deadline {
     LeadLists,
     /// A service address may return to its preferred zone.
     Failback,
+    /// A handover round may begin or end.
+    Handover,
 }

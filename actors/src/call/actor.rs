@@ -52,6 +52,7 @@ impl Actor for CallActor {
             resuming: false,
             resuming_since: None,
             admission: Default::default(),
+            handover: Default::default(),
             digit_buffer: DigitBuffer::default(),
             dtmf_sender: Default::default(),
             ivr_input: IvrInputState::default(),

@@ -33,6 +33,7 @@ impl State {
             | Deadline::Events
             | Deadline::TemporaryAssignments
             | Deadline::Failback
+            | Deadline::Handover
             | Deadline::RedateSweep
             | Deadline::Conversation(_)
             | Deadline::ConversationRouting

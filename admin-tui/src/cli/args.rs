@@ -86,8 +86,11 @@ pub enum Verb {
     Login(LoginArgs),
     /// End the session and delete the saved credentials
     Logout,
-    /// Cluster status
-    Cluster,
+    /// Cluster status, and a failover drill
+    Cluster {
+        #[command(subcommand)]
+        verb: super::cluster::drill::ClusterVerb,
+    },
     /// Cluster time: show it, or confirm the date after a jump
     Clock {
         #[command(subcommand)]

@@ -123,6 +123,9 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
         let _ = client.set(session.client.clone());
         Ok(session)
     });
+    if let (Ok(_), Output::Table, Some(node)) = (&result, output, client.get().and_then(Client::stale_source)) {
+        eprintln!("warning: {node} has no quorum, so this may be out of date");
+    }
     // The output is already printed, so discovery does not delay it.
     if let (Ok(_), Some(client)) = (&result, client.get()) {
         discovery::discover_if_stale(client);
@@ -178,6 +181,7 @@ fn dispatch(
         Verb::Audit(args) => security::token::audit(&session()?, &args),
         Verb::Reporting { verb } => operations::reporting::run(&session()?, verb),
         Verb::Ca { verb } => cluster::ca::run(&session()?, verb),
+        Verb::Cluster { verb } => cluster::drill::run(&session()?, verb),
         Verb::Clock { verb } => cluster::clock::run(&session()?, verb),
         Verb::Queue { verb } => acd::queue::queue(&session()?, verb),
         Verb::Callback { verb } => acd::callback::callback(&session()?, verb),
@@ -208,7 +212,7 @@ fn dispatch(
         Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
         Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),
         Verb::Derived(invocation) => invocation.run(&session()?),
-        Verb::Alarm | Verb::Cluster | Verb::DeadLetter | Verb::Limit | Verb::Registration => {
+        Verb::Alarm | Verb::DeadLetter | Verb::Limit | Verb::Registration => {
             unreachable!("these command groups have only derived subcommands")
         }
     }

@@ -46,7 +46,7 @@ impl Mirrors {
             false => client.clone().with_read_timeout(limits::LONG_TIMEOUT),
         };
         mirror.is_current = false;
-        match client.get(&path) {
+        match client.with_local_reads().get(&path) {
             // Agent tokens may not use this endpoint, and nodes of the previous release lack it. Fall back to full
             // fetches.
             Err(failure) if matches!(failure.status(), Some(403 | 404)) => {

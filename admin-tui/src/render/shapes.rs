@@ -308,6 +308,10 @@ shapes! {
     /// Cluster time.
     CLOCK: ["CLUSTER TIME" "now_at", "RETENTION TIME" "retention_at", "UNCONFIRMED" "unconfirmed_ms"],
         csv ["now_at" "retention_at" "unconfirmed_ms"];
+    /// One node's part of a failover drill.
+    DRILL: ["NODE" "node", "DRAINED IN" "drain_ms", "CALLS MOVED" "calls_moved", "CALLS LOST" "calls_lost",
+        "LONGEST AUDIO GAP" "audio_gap_ms", "WAITING" "waiting", "POSITIONS KEPT" "positions_kept"],
+        csv ["node" "drain_ms" "calls_moved" "calls_lost" "audio_gap_ms" "waiting" "positions_kept"];
     /// A banned or throttled source.
     BAN: ["SOURCE" "source", "ACCOUNT" "account", "TYPE" "hold", "CAUSE" "why", "COUNT" "count",
         "SINCE" "since_at", "UNTIL" "until_at", "NODE" "node", "REASON" "reason"],

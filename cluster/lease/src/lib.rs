@@ -17,6 +17,7 @@ mod boot_time;
 mod clock;
 mod heartbeat;
 pub mod limits;
+mod outlier;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -28,6 +29,7 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 pub use crate::boot_time::BootTime;
 pub use crate::clock::ClusterClock;
 pub use crate::heartbeat::{Heartbeat, HeartbeatTracker, VotersHash};
+pub use crate::outlier::{Degradation, OutlierDetector, Symptom, Vitals};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeaseRequest {

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// The highest feature level that this binary supports. It is incremented when `apply` changes its results, or when a
 /// command, row or peer message gets a format that older binaries cannot read. A level's new formats and behaviour stay
 /// unused until a committed command activates that level.
-pub const FEATURE_LEVEL: u32 = 3;
+pub const FEATURE_LEVEL: u32 = 4;
 
 /// A node's 1-based number, as in its certificate and node file.
 pub type NodeNumber = u64;

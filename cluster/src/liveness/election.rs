@@ -74,9 +74,9 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
         Err(_) => *voter < core.node && matches!(core.liveness(*voter), Liveness::Alive { .. }),
     })
     .count();
-    // A node with clock skew ranks last.
-    let is_skewed = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
-    let rank = u32::try_from(ahead + if is_skewed { count } else { 0 }).unwrap_or(u32::MAX);
+    // A degraded node, or one with clock skew, ranks last.
+    let is_unfit = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS || core.health.is_degraded();
+    let rank = u32::try_from(ahead + if is_unfit { count } else { 0 }).unwrap_or(u32::MAX);
     Some(Candidacy { vote, rank })
 }
 

@@ -11,13 +11,37 @@
 //! than applying one. While the log is busy, the delay is [`limits::COMMIT_NOTIFY_DELAY_BUSY`]. For a follower that is
 //! not needed for a quorum, the entries themselves are then deferred as well (see `deferred_replication`).
 
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures_util::future::OptionFuture;
 use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
-use tokio::time::{Instant, timeout_at};
+use parking_lot::Mutex;
+use strowger_port::NodeNumber;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
 use super::deferred_replication::{Backlog, Request, SpareFlag};
 use super::{Entry, LogId};
 use crate::limits;
+
+/// For each follower, the commit index that a read there is waiting for. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct AwaitedCommits(Arc<Mutex<HashMap<NodeNumber, watch::Sender<u64>>>>);
+
+impl AwaitedCommits {
+    /// Ends the deferral of commits and entries up to `index` for `node`.
+    pub fn request(&self, node: NodeNumber, index: u64) {
+        if let Some(awaited) = self.0.lock().get(&node) {
+            awaited.send_if_modified(|awaited| std::mem::replace(awaited, index.max(*awaited)) < index);
+        }
+    }
+
+    pub fn subscribe(&self, node: NodeNumber) -> watch::Receiver<u64> {
+        self.0.lock().entry(node).or_default().subscribe()
+    }
+}
 
 /// Tracks the sent and pending commit notifications for one follower.
 pub struct CommitNotifier<IsUrgent, Notify> {
@@ -26,6 +50,8 @@ pub struct CommitNotifier<IsUrgent, Notify> {
     /// Sends a request without waiting for a response.
     notify: Notify,
     spare: SpareFlag,
+    /// See [`AwaitedCommits`].
+    awaited: watch::Receiver<u64>,
     /// When the first request was made.
     started: Option<Instant>,
     /// Index of the last urgent entry.
@@ -47,11 +73,12 @@ where
     IsUrgent: Fn(&Entry) -> bool + Send + 'static,
     Notify: Fn(&Request) + Send + 'static,
 {
-    pub fn new(is_urgent: IsUrgent, notify: Notify, spare: SpareFlag) -> Self {
+    pub fn new(is_urgent: IsUrgent, notify: Notify, spare: SpareFlag, awaited: watch::Receiver<u64>) -> Self {
         Self {
             is_urgent,
             notify,
             spare,
+            awaited,
             started: None,
             last_urgent: 0,
             notified: None,
@@ -75,18 +102,16 @@ where
 
     async fn next<S: Stream<Item = Request> + Unpin>(&mut self, requests: &mut S) -> Option<Request> {
         loop {
-            let next = match self.deadline() {
-                None => Ok(requests.next().await),
-                Some(deadline) => timeout_at(deadline, requests.next()).await,
-            };
-            let request = match next {
-                Ok(Some(request)) => self.process(request, Instant::now()),
-                // openraft has already handed over the deferred entries, so they are still sent when its stream ends.
-                Ok(None) => return self.take_backlog(),
-                Err(_) => {
-                    self.flush_deferred();
-                    self.take_backlog()
-                }
+            let deadline = self.deadline();
+            let request = tokio::select! {
+                biased;
+                request = requests.next() => match request {
+                    Some(request) => self.process(request, Instant::now()),
+                    // openraft has already handed over the deferred entries, so they are still sent when its stream ends.
+                    None => return self.take_backlog(),
+                },
+                Ok(()) = self.awaited.changed() => if self.is_awaited() { self.flush() } else { None },
+                Some(()) = OptionFuture::from(deadline.map(sleep_until)) => self.flush(),
             };
             if request.is_some() {
                 return request;
@@ -103,6 +128,15 @@ where
 
     fn is_busy(&self) -> bool {
         self.consecutive >= limits::BUSY_ENTRIES
+    }
+
+    fn is_awaited(&self) -> bool {
+        *self.awaited.borrow() > self.notified.map_or(0, |id| id.index)
+    }
+
+    fn flush(&mut self) -> Option<Request> {
+        self.flush_deferred();
+        self.take_backlog()
     }
 
     fn flush_deferred(&mut self) {
@@ -140,6 +174,7 @@ where
         let notified_index = self.notified.map_or(0, |id| id.index);
         let is_due = is_first
             || self.last_urgent > notified_index
+            || self.is_awaited()
             || now < started + limits::COMMIT_NOTIFY_EAGER_PERIOD
             || self.deadline().is_some_and(|deadline| now >= deadline);
         if let Some(backlog) = &mut self.backlog {
@@ -217,7 +252,7 @@ mod tests {
         let notify = move |request: &Request| sink.lock().expect("not poisoned").push(commit_index(request));
         let is_urgent = move |entry: &Entry| is_urgent(entry.index());
         let spare = SpareFlag::default();
-        (notified, CommitNotifier::new(Box::new(is_urgent), Box::new(notify), spare))
+        (notified, CommitNotifier::new(Box::new(is_urgent), Box::new(notify), spare, watch::channel(0).1))
     }
 
     /// A notifier for a spare follower under load, which has received entries up to 19 and their commit notification.
@@ -257,6 +292,18 @@ mod tests {
             let request = notifier.next(&mut requests).await.expect("a request");
             assert_eq!((summarise(&request), started.elapsed()), (sent, expected_delay), "{case}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_read_flushes_the_backlog() {
+        tokio::time::advance(limits::COMMIT_NOTIFY_EAGER_PERIOD).await;
+        let (started, awaited) = (Instant::now(), AwaitedCommits::default());
+        let mut notifier = spare_follower(started);
+        notifier.awaited = awaited.subscribe(2);
+        assert!(notifier.process(request(20..21, 20), started).is_none());
+        awaited.request(2, 20);
+        let request = notifier.next(&mut futures_util::stream::pending()).await.expect("a request");
+        assert_eq!((summarise(&request), started.elapsed()), ([19, 1, 20], Duration::ZERO));
     }
 
     #[tokio::test(start_paused = true)]

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::{Types, command_bytes};
 use crate::limits;
+use crate::read_index::is_quorum;
 
 pub type Request = AppendEntriesRequest<Types>;
 
@@ -49,9 +50,7 @@ impl MatchIndexes {
     /// True if a majority has the entry `index`.
     pub fn has_majority(&self, index: u64) -> bool {
         let state = self.0.lock();
-        let has_entry = |node: &&NodeNumber| state.matched.get(node).is_some_and(|last| *last >= index);
-        let has_quorum = |voters: &BTreeSet<_>| 2 * voters.iter().filter(has_entry).count() > voters.len();
-        !state.voters.is_empty() && state.voters.iter().all(has_quorum)
+        is_quorum(&state.voters, |node| state.matched.get(&node).is_some_and(|last| *last >= index))
     }
 }
 

@@ -116,13 +116,15 @@ enum Operation {
         upto: LogId,
         done: oneshot::Sender<io::Result<()>>,
     },
+    /// A synced write that only measures the disk.
+    Probe,
 }
 
 impl Operation {
     fn entry_bytes(&self) -> usize {
         match self {
             Self::Append { entries, .. } => entries.iter().map(|(_, bytes)| bytes.len()).sum(),
-            Self::Vote { .. } | Self::Truncate { .. } | Self::Purge { .. } => 0,
+            Self::Vote { .. } | Self::Truncate { .. } | Self::Purge { .. } | Self::Probe => 0,
         }
     }
 }
@@ -200,6 +202,11 @@ impl LogStore {
         (state.vote, committed, state.last)
     }
 
+    /// Syncs the disk in the background, so that its latency is known before a call depends on it.
+    pub fn probe_disk(&self) {
+        let _ = self.queue.try_send(Operation::Probe);
+    }
+
     async fn submit<F>(&self, operation: F) -> io::Result<()>
     where
         F: FnOnce(oneshot::Sender<io::Result<()>>) -> Operation,
@@ -228,7 +235,7 @@ impl Shared {
             sync |= self.stage(operation, &mut batch, &mut flushed);
         }
         let result = self.store.write(batch, sync);
-        if sync {
+        if sync && !matches!(operations[..], [Operation::Probe]) {
             self.syncs.fetch_add(1, Ordering::Relaxed);
         }
         if let Err(error) = &result {
@@ -247,6 +254,7 @@ impl Shared {
                     // The caller may be gone by now.
                     let _ = done.send(outcome());
                 }
+                Operation::Probe => {}
             }
         }
     }
@@ -281,6 +289,10 @@ impl Shared {
                 store.put(batch, Family::Raft, &meta_key(PURGED), &encode(upto));
                 // No sync is needed: if a crash loses the purge, the entries merely remain.
                 false
+            }
+            Operation::Probe => {
+                store.put(batch, Family::Local, keys::DISK_PROBE, &[]);
+                true
             }
         }
     }

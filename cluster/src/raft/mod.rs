@@ -1,7 +1,7 @@
 //! The openraft integration. It is confined to this module, so that the library can be upgraded or replaced and then
 //! verified with our own fault injection tests.
 
-mod commit_notify;
+pub mod commit_notify;
 #[cfg(test)]
 mod conformance_tests;
 pub mod deferred_replication;

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 use strowger_supervisor::task;
 
-use super::commit_notify::CommitNotifier;
+use super::commit_notify::{AwaitedCommits, CommitNotifier};
 use super::deferred_replication::{MatchIndexes, SpareFlag};
 use super::log::LogStore;
 use super::messages::{self, AppendEntriesResponse};
@@ -41,6 +41,7 @@ pub struct Network {
     pub log: LogStore,
     /// Shared by the clients of all peers.
     pub match_indexes: MatchIndexes,
+    pub awaited_commits: AwaitedCommits,
     /// As in [`crate::ClusterConfig`].
     pub is_proposer_local: fn(&[u8]) -> bool,
 }
@@ -159,7 +160,8 @@ impl RaftNetworkV2<Types> for PeerClient {
         };
         let is_proposer_local = self.network.is_proposer_local;
         let is_urgent = move |entry: &Entry| is_urgent_for(entry, target, is_proposer_local);
-        let requests = CommitNotifier::new(is_urgent, notify, self.spare.clone()).filter(requests);
+        let awaited = self.network.awaited_commits.subscribe(target);
+        let requests = CommitNotifier::new(is_urgent, notify, self.spare.clone(), awaited).filter(requests);
         stream_append_sequential(self, requests, option)
     }
 

@@ -28,6 +28,9 @@ pub const DATA_LOST: &[u8] = b"forgot";
 /// Key in `local` for the log index up to which deleted data has been erased from this node's disk.
 pub const WIPED: &[u8] = b"wiped";
 
+/// Key in `local` that an idle node rewrites to measure its disk.
+pub const DISK_PROBE: &[u8] = b"disk-probe";
+
 /// Key prefix in `local` for wipe markers, each of which names a row whose old versions must be erased.
 pub const WIPE_MARKER_PREFIX: &[u8] = b"remains/";
 

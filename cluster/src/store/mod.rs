@@ -10,6 +10,7 @@ mod checksum;
 pub mod error_latch;
 pub mod keys;
 mod overlay;
+mod pressure;
 mod rows;
 mod threads;
 mod wal;
@@ -31,6 +32,7 @@ use crate::limits;
 pub use checksum::{Checksummer, verify_checksum};
 pub use error_latch::ErrorLatch;
 pub use overlay::Overlay;
+pub use pressure::WritePressure;
 pub use rows::{StoredRows, walk_rows};
 pub(crate) use strowger_port::encoding::encode;
 pub use threads::Threads;
@@ -74,6 +76,8 @@ pub struct Store {
     error_latch: ErrorLatch,
     /// Start times of the writes in progress.
     pending_writes: Mutex<Vec<Instant>>,
+    /// The end and duration of the last sync.
+    last_sync: Mutex<Option<(Instant, Duration)>>,
     /// Held during a manual compaction, which can take minutes.
     compaction_lock: Mutex<()>,
     threads: Arc<Threads>,
@@ -123,6 +127,7 @@ impl Store {
             db,
             error_latch: ErrorLatch::default(),
             pending_writes: Mutex::default(),
+            last_sync: Mutex::default(),
             compaction_lock: Mutex::default(),
             threads: Arc::default(),
             secrets_version: AtomicU64::new(0),
@@ -215,16 +220,21 @@ impl Store {
 
     /// Writes `batch`; with `sync` it is on disk when this returns.
     pub(crate) fn write(&self, batch: WriteBatch, sync: bool) -> Result<(), StoreError> {
-        let mut options = WriteOptions::default();
-        options.set_sync(sync);
-        self.write_timed(batch, &options)
+        self.timed(|| self.db.write(batch))?;
+        if sync {
+            // A synced write would hold RocksDB's write queue, and so block `apply` for as long as the disk takes.
+            let started = Instant::now();
+            self.timed(|| self.db.flush_wal(true))?;
+            *self.last_sync.lock() = Some((Instant::now(), started.elapsed()));
+        }
+        Ok(())
     }
 
-    fn write_timed(&self, batch: WriteBatch, options: &WriteOptions) -> Result<(), StoreError> {
+    fn timed(&self, write: impl FnOnce() -> Result<(), rocksdb::Error>) -> Result<(), StoreError> {
         let started = Instant::now();
         // Registered before the write, so that the stall detector sees one that never returns.
         self.pending_writes.lock().push(started);
-        let written = self.db.write_opt(batch, options);
+        let written = write();
         let mut pending = self.pending_writes.lock();
         if let Some(at) = pending.iter().position(|at| *at == started) {
             pending.swap_remove(at);
@@ -243,11 +253,16 @@ impl Store {
         oldest.map_or(Duration::ZERO, |started| started.elapsed())
     }
 
+    /// How long ago the last sync ended, and how long it took.
+    pub(crate) fn last_sync(&self) -> (Duration, Duration) {
+        self.last_sync.lock().map_or((Duration::MAX, Duration::ZERO), |(ended, took)| (ended.elapsed(), took))
+    }
+
     /// Writes `batch` without the WAL. It is durable only after the next [`Store::flush`].
     pub(crate) fn write_unlogged(&self, batch: WriteBatch) -> Result<(), StoreError> {
         let mut options = WriteOptions::default();
         options.disable_wal(true);
-        self.write_timed(batch, &options)
+        self.timed(|| self.db.write_opt(batch, &options))
     }
 
     /// Marks a manual compaction as running until the guard is dropped.
@@ -300,8 +315,9 @@ fn options() -> Options {
     options.set_max_total_wal_size(64 << 20);
     // One budget for the memtables of all column families, so that a burst of writes adds little memory.
     options.set_db_write_buffer_size(32 << 20);
-    options.set_max_background_jobs(2);
-    // Disable spin-waiting: a writer usually waits for the log's fsync, which takes longer than the spin.
+    // With a single compaction thread, a wipe would let level 0 grow until RocksDB stalls the log.
+    options.set_max_background_jobs(4);
+    // Disable spin-waiting: it costs more CPU than the short wait for another writer saves.
     options.set_enable_write_thread_adaptive_yield(false);
     // By default RocksDB silently truncates the WAL at the first corrupt record, losing acknowledged entries after it.
     // This mode tolerates only an incomplete final record, which was never acknowledged.

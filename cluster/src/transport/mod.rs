@@ -274,6 +274,12 @@ impl Transport {
         live.iter().map(Connection::rtt).max()
     }
 
+    /// QUIC's round-trip time and packet counts for each live connection.
+    pub fn paths(&self) -> Vec<(NodeNumber, quinn::PathStats)> {
+        let live: Vec<_> = self.peers.lock().iter().filter_map(|(node, peer)| Some((*node, peer.live()?))).collect();
+        live.into_iter().map(|(node, connection)| (node, connection.stats().path)).collect()
+    }
+
     /// Closes the connections to removed nodes, with a close reason that says so.
     pub fn close_removed(&self, is_removed: impl Fn(NodeNumber) -> bool) {
         let live: Vec<(NodeNumber, Connection)> =
@@ -678,14 +684,28 @@ async fn serve_stream(server: Arc<dyn Serve>, node: NodeNumber, mut send: SendSt
     wire::send_response(&mut send, response).await;
 }
 
-/// Handles notifications sequentially. If they arrive faster, the connection drops the oldest.
+/// Handles notifications sequentially, and drops those that arrive too fast. Health reports skip the queue, because a
+/// commit notification may wait for a slow disk.
 async fn serve_notifications(server: Arc<dyn Serve>, node: NodeNumber, connection: Connection) {
-    while let Ok(datagram) = connection.read_datagram().await {
-        if let Some((kind, body)) = datagram.split_first()
-            && let Some(kind) = StreamKind::from_byte(*kind)
-        {
-            let _ = server.clone().serve(node, kind, body.to_vec()).await;
+    let (queue, mut queued) = mpsc::channel(limits::NOTIFICATIONS_QUEUED_MAX);
+    let receive = async {
+        while let Ok(datagram) = connection.read_datagram().await {
+            let Some((kind, body)) = datagram.split_first() else { continue };
+            match StreamKind::from_byte(*kind) {
+                Some(kind @ StreamKind::Health) => drop(server.clone().serve(node, kind, body.to_vec()).await),
+                Some(kind) => drop(queue.try_send((kind, body.to_vec()))),
+                None => {}
+            }
         }
+    };
+    let handle = async {
+        while let Some((kind, body)) = queued.recv().await {
+            let _ = server.clone().serve(node, kind, body).await;
+        }
+    };
+    tokio::select! {
+        () = receive => {}
+        () = handle => {}
     }
 }
 

@@ -45,10 +45,14 @@ pub enum StreamKind {
     Repair = 18,
     /// A request about CA rotation or certificate renewal.
     Ca = 19,
+    /// Asks for the peer's vote and, if it leads, its commit index.
+    ReadIndex = 20,
+    /// A notification with the sender's latencies.
+    Health = 21,
 }
 
 impl StreamKind {
-    const ALL: [Self; 19] = [
+    const ALL: [Self; 21] = [
         Self::Vote,
         Self::PreVote,
         Self::Append,
@@ -68,6 +72,8 @@ impl StreamKind {
         Self::Availability,
         Self::Repair,
         Self::Ca,
+        Self::ReadIndex,
+        Self::Health,
     ];
 
     pub fn from_byte(byte: u8) -> Option<Self> {
@@ -84,7 +90,7 @@ impl StreamKind {
             | Self::Position
             | Self::OtherLeader
             | Self::Silence => 20,
-            Self::Append => 10,
+            Self::Append | Self::ReadIndex | Self::Health => 10,
             Self::Propose
             | Self::Internal
             | Self::Hello

@@ -26,7 +26,7 @@ const ACCEPTS = {
 /** @typedef {keyof typeof ACCEPTS} Purpose */
 
 /** @returns {Search<Directory>} */
-const newSearch = () => new Search((text) => store.link.search(`/v1/desk/directory?q=${text}`));
+const newSearch = () => new Search((text) => store.link.readLive(`/v1/desk/directory?q=${text}`));
 export const directory = newSearch();
 
 /** @param {Desk} desk @param {Purpose} purpose @param {string} to */

@@ -28,6 +28,7 @@ impl World {
                 }
                 self.inject_random_fault();
                 let node = self.rng.range(1, self.plan.nodes);
+                self.back_up_or_restore(node);
                 self.crash_actor(node);
                 self.disturb_clocks(node);
             }
@@ -119,6 +120,9 @@ impl World {
             self.thaw(number);
             if let Some(node) = self.nodes.get_mut(&number) {
                 node.slow_until = 0;
+                if let Some(process) = &mut node.process {
+                    process.degradation = None;
+                }
                 node.clock_offset_ms = 0;
             }
             self.schedule(0, Event::Start(number));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use strowger_actors::ports::{LegAnswer, LegEvent, Legs};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause, Codec, LegRole, ObservedLegState};
+use strowger_model::cluster::handover::LegHandover;
 use strowger_model::ids::{BlobId, CallId, LegId};
 use strowger_model::limits::LEG_RECOVERY_MS;
 use strowger_model::pbx::transfer::TransferReport;
@@ -173,6 +174,23 @@ impl Legs for SimLegs {
             world.check_not_rejected(call);
             world.invite(node, incarnation, call, leg);
         });
+    }
+
+    fn prepare_handover(&self, leg: LegId) -> Option<LegHandover> {
+        self.with_world(None, |world, node, incarnation| {
+            let sim_leg = world.with_leg(node, incarnation, leg, |sim_leg| sim_leg.clone())?;
+            let far = sim_leg.far?;
+            // One far end in ten is connected over TLS.
+            if far.is_multiple_of(10) {
+                return Some(LegHandover::Pinned);
+            }
+            if sim_leg.incoming {
+                return Some(LegHandover::Movable);
+            }
+            sim_leg
+                .has_response
+                .then(|| LegHandover::Ringing { epoch: sim_leg.invite_epoch, checkpoint: checkpoint(far) })
+        })
     }
 
     fn alert(&self, leg: LegId, _early: Option<LegId>) {
@@ -373,6 +391,15 @@ impl World {
         let Some(row) = call.leg(leg) else {
             return true;
         };
+        if let Some((far, invite_epoch)) =
+            row.pending_invite.as_deref().and_then(parse_checkpoint).zip(row.invite_epoch)
+        {
+            let ringing = Leg { invite_epoch, has_response: true, ..Leg::new(call.id, Some(far), call.epoch, false) };
+            process.legs.insert(leg, ringing);
+            self.count("ringing legs handed over");
+            self.report(node, incarnation, leg, LegEvent::Alerting { early_media: false });
+            return true;
+        }
         if row.continued_epoch().is_some() {
             self.count("continued INVITEs");
             self.invite(node, incarnation, call, leg);

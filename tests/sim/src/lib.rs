@@ -23,6 +23,8 @@
 //! | `erasure` | erasures, and the invariant that they leave no data behind |
 //! | `upgrade` | a rolling upgrade with a feature level raise |
 //! | `faults` | fault injection |
+//! | `slow_nodes` | outlier detection, and leadership transfers |
+//! | `restores` | backups, and restores beside the running cluster |
 //! | `zones` | zone loss, and failback invariants |
 //! | `apply_faults` | panics and read errors in `apply`, fencing and repair |
 //! | `idempotency` | retries that race for an idempotency key |
@@ -76,8 +78,10 @@ mod phones;
 mod plan;
 mod raft;
 mod rejections;
+mod restores;
 mod rng;
 mod site;
+mod slow_nodes;
 mod trace;
 mod upgrade;
 mod voicemail;

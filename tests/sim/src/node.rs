@@ -17,7 +17,7 @@ use strowger_actors::membership::{ClusterJobs, LIVENESS_POLL_INTERVAL, Membershi
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_engine::PbxMachine;
-use strowger_lease::{ClusterClock, HeartbeatTracker, Leases};
+use strowger_lease::{ClusterClock, Degradation, HeartbeatTracker, Leases, OutlierDetector};
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::{LegId, NodeId};
 use strowger_model::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
@@ -107,6 +107,9 @@ pub struct Process {
     pub heartbeats: HeartbeatTracker,
     /// A revalidation that waits for the log to be applied.
     pub revalidation: Option<Revalidation>,
+    pub detector: OutlierDetector,
+    /// The detector's current verdict.
+    pub degradation: Option<Degradation>,
     /// Call actors.
     pub call_registry: Option<CallRegistry>,
     /// All actors.
@@ -397,6 +400,8 @@ pub async fn start(sim: &Sim, number: u64) {
             machine,
             state: state.clone(),
             leases,
+            detector: OutlierDetector::new(1),
+            degradation: None,
             heartbeats: HeartbeatTracker::new(number, boot_time(now)),
             clock: ClusterClock::default(),
             revalidation: None,
@@ -464,6 +469,7 @@ pub async fn start(sim: &Sim, number: u64) {
         tokio::spawn(dispatcher.sweep()).abort_handle(),
         tokio::spawn(run_reconciler(handle.clone(), wakes)).abort_handle(),
         tokio::spawn(run_leg_releaser(handle.clone())).abort_handle(),
+        tokio::spawn(crate::slow_nodes::report(handle.clone())).abort_handle(),
     ];
     let has_customers = handle.sim.world().plan.customers > 0;
     if has_customers {

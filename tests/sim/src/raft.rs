@@ -603,6 +603,7 @@ impl World {
         self.schedule(HEARTBEAT_MS, Event::Heartbeat);
         self.exchange_heartbeats();
         self.elect();
+        self.judge_nodes();
         let now = self.now();
         let Some(leader) = self.raft.leader.filter(|leader| self.is_running(*leader)) else {
             return;

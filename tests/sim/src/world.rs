@@ -166,6 +166,8 @@ pub struct World {
     pub last_far: u64,
     /// Every log entry, if the plan retains them.
     pub log: crate::decisions::Log,
+    /// A backup that is yet to be restored, and when it was taken.
+    pub backup: Option<(crate::disk::Disk, u64)>,
     queue: BTreeMap<(u64, u64), Event>,
     sequence: u64,
 }
@@ -206,6 +208,7 @@ impl Sim {
             arrived: BTreeMap::new(),
             last_far: 0,
             log: Vec::new(),
+            backup: None,
             queue: BTreeMap::new(),
             sequence: 0,
             plan,

@@ -323,7 +323,7 @@ impl Core {
                 _ => {}
             }
         }
-        Some(request.with(name, value))
+        Some(request.overriding(&[(name, &value)]))
     }
 
     /// Starts a call with extra headers. Returns its Call-ID.
@@ -553,8 +553,10 @@ impl Core {
         if is_retransmission && !is_first_final {
             return;
         }
+        // RFC 7616 §3.3: a stale nonce calls for a retry, as after a service address has moved.
+        let is_stale = response.header("WWW-Authenticate").is_some_and(|challenge| challenge.contains("stale=true"));
         if matches!(status, 401 | 407)
-            && !call.authorized
+            && (!call.authorized || is_stale)
             && let Some(retry) = self.authorize(invite, response)
         {
             call.authorized = true;

@@ -228,6 +228,7 @@ impl Engine {
                     self.abandon_message_started(id, observed_at, waited_ms);
                 }
                 Observation::DialogLost { leg } => _ = self.begin_leg_recovery(id, leg),
+                Observation::Handover { leg, round, report } => self.record_handover(id, leg, round, report),
                 Observation::Admitted { .. } => self.confirm_admission(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::WhisperEnded { leg } => self.whisper_finished(id, leg),
@@ -322,6 +323,11 @@ impl Engine {
         };
         leg.observed = ObservedLegState::Answered;
         leg.answered_at = Some(now);
+        leg.handover = None;
+        if leg.pending_invite.take().is_some() {
+            // Unlike a continued INVITE, a handed-over one has an offer that every later owner knows.
+            leg.invite_epoch = None;
+        }
         answered.store_in(leg);
         // An answer that crossed our release is still stored and billed, but the stage never sees it.
         leg.answered_late = matches!(leg.desired, DesiredLegState::End(_));
@@ -366,7 +372,7 @@ impl Engine {
         let ended_at = observed_at.max(leg.answered_at.unwrap_or(leg.started_at));
         leg.ended_at = Some(ended_at);
         leg.cause = Some(cause);
-        leg.checkpoint = None;
+        (leg.checkpoint, leg.pending_invite, leg.handover) = (None, None, None);
         if leg.sip_call_id.is_empty() {
             // A failover ends unanswered legs itself, so this report is from the node that would have sent the INVITE.
             leg.is_unsent =

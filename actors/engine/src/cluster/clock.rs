@@ -65,6 +65,9 @@ impl Engine {
             // CDR searches bisect by date, so they need the id at which the date went back.
             let first_id = self.mint_id();
             let undone = self.state.meta.clock.step_back(to, size, first_id);
+            if size - undone > JUMP_MS_MAX && self.has_level(4) {
+                self.state.meta.clock.set_back_ms += size - undone;
+            }
             // Timestamps that predate a large erroneous forward jump were correct.
             shift.after = if is_long { to } else { TimeMs(0) };
             self.shift_durable(rows, shift);
@@ -103,6 +106,7 @@ impl Engine {
             return Reply::Refused(Rejection::Stale);
         }
         (self.state.meta.clock.lag_ms, self.state.meta.clock.unconfirmed_ms) = (0, 0);
+        self.state.meta.clock.set_back_ms = 0;
         // Each sweep schedules the next, so the pending one is moved.
         let pending = self.state.deadlines.iter().find(|(_, deadline)| *deadline == Deadline::Events);
         if let Some(due) = pending.map(|(due, _)| *due) {
@@ -304,6 +308,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
         | Deadline::Failback
+        | Deadline::Handover
         | Deadline::RedateSweep => Timescale::Live,
         Deadline::Conversation(_) | Deadline::Outage(_) | Deadline::Callback(_) | Deadline::Ban(..) | Deadline::Fax => {
             Timescale::Durable

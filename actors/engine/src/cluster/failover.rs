@@ -3,7 +3,7 @@
 //! holds.
 //!
 //! Invariants: a resumed call keeps its queue position, agent, timestamps, caller leg and answered legs. Legs that were
-//! only ringing are redialled, because their progress is unknown (but see `continued_invite`). A call that no node can
+//! only ringing are redialled, because their progress is unknown (but see `continued_invite` and `handover`). A call that no node can
 //! resume ends as `node_lost`.
 
 use std::net::IpAddr;
@@ -12,6 +12,7 @@ use strowger_model::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, ObservedLegState,
 };
 use strowger_model::cluster::calls::Anchor;
+use strowger_model::cluster::handover::LegHandover;
 use strowger_model::command::Reply;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, NodeId, TenantKey, TrunkName};
 use strowger_model::operations::event::Value;
@@ -54,43 +55,16 @@ impl Engine {
     /// Moves a node's calls to addresses held by other nodes. This applies only to calls that change address on
     /// failover, and only to those at `from` if it is given.
     pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
-        let calls = self.calls_of(owner);
-        let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
+        self.evacuate_calls_if(owner, |call| from.is_none_or(|from| call.address == from));
+    }
+
+    pub(super) fn evacuate_calls_if(&mut self, owner: NodeId, predicate: impl Fn(&CallRow) -> bool) {
+        let calls = self.calls_of(owner).filter(|call| predicate(call));
         let calls = calls.filter(|call| self.changes_address_on_failover(call) && self.can_resume(call));
         let calls: Vec<CallId> = calls.map(|call| call.id).collect();
         for id in calls {
             if let Some(anchor) = self.anchor_elsewhere(id, owner) {
                 self.move_call(id, anchor);
-            }
-        }
-    }
-
-    /// Moves calls and addresses off draining nodes. An address with a call that cannot be resumed elsewhere stays
-    /// until that call ends; one that no other node can hold does not move.
-    pub(crate) fn evacuate_draining_nodes(&mut self) {
-        for node in self.state.nodes.keys_if(|_, node| node.up && node.is_leaving()) {
-            self.evacuate_calls(node, None);
-            let held = self.state.addresses.keys_if(|_, row| row.holder == Some(node) && !self.is_pinned(row.address));
-            let mut moved = false;
-            for address in held {
-                // A call being cleared already has its outcome, and the address's next holder notifies its far ends.
-                let is_movable = |call: &CallRow| call.is_over() || self.can_resume(call);
-                let allows_move = |call: &CallRow| !self.moves_call(address, call) || is_movable(call);
-                // If every node is draining, the address would otherwise move around forever.
-                let is_staying = |holder: &NodeId| {
-                    let holder = self.state.nodes.get(holder);
-                    holder.is_some_and(|holder| !holder.is_leaving())
-                };
-                let holder = self.next_holder(address).filter(is_staying);
-                if let Some(holder) = holder.filter(|holder| *holder != node)
-                    && self.calls_of(node).all(allows_move)
-                {
-                    self.move_address(address, holder);
-                    moved = true;
-                }
-            }
-            if moved {
-                self.move_calls(node);
             }
         }
     }
@@ -109,14 +83,16 @@ impl Engine {
     }
 
     fn move_call(&mut self, id: CallId, anchor: Anchor) {
-        // The carrier recognises a retransmitted INVITE only if it is sent from the original address.
-        let continued = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.address == anchor.0)
-            .and_then(|call| self.continuable_leg(call));
-        let ringing = self.orphan_ringing_legs(id, continued);
+        // A far end recognises its INVITE's transaction only at the original address.
+        let call = self.state.calls.get(&id).filter(|call| call.address == anchor.0);
+        let handed_over: Vec<LegId> = call.map_or_else(Vec::new, |call| {
+            let outbound = call.legs.iter().filter(|leg| leg.target.is_some() && leg.is_in_setup());
+            outbound.filter(|leg| call.can_hand_over(leg)).map(|leg| leg.id).collect()
+        });
+        let continued = call.and_then(|call| self.continuable_leg(call)).filter(|leg| !handed_over.contains(leg));
+        let kept: Vec<LegId> = handed_over.iter().copied().chain(continued).collect();
+        let ringing = self.orphan_ringing_legs(id, &kept);
+        let moved_at = self.has_level(4).then_some(self.state.meta.now);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
@@ -125,7 +101,13 @@ impl Engine {
             // Only the first failover sets this, because every later owner must rebuild the same original INVITE.
             leg.invite_epoch.get_or_insert(epoch);
         }
+        for leg in call.legs.iter_mut().filter(|leg| handed_over.contains(&leg.id)) {
+            if let Some(LegHandover::Ringing { epoch, checkpoint }) = leg.handover.take() {
+                (leg.invite_epoch, leg.pending_invite) = (Some(epoch), Some(checkpoint));
+            }
+        }
         call.move_to(anchor);
+        call.moved_at = moved_at;
         self.state.moved.insert(id);
         // A call that waits for `cps_out` is dialled at its deadline.
         let should_redial = call.is_ringing() && call.paced_since.is_none() || call.is_originating();
@@ -137,7 +119,7 @@ impl Engine {
         ];
         self.event("call.moved", id, fields);
         self.prune_monitors(id);
-        if continued.is_some() {
+        if continued.is_some() || !handed_over.is_empty() && ringing.is_empty() {
             return;
         }
         if should_redial {
@@ -147,13 +129,12 @@ impl Engine {
         }
     }
 
-    /// Orphans the unanswered outbound legs except `continued`; the new owner notifies their far ends. Offers are
+    /// Orphans the unanswered outbound legs except `kept`; the new owner notifies their far ends. Offers are
     /// cancelled without being counted. Returns the parties that were ringing.
-    fn orphan_ringing_legs(&mut self, id: CallId, continued: Option<LegId>) -> Vec<RingingParty> {
+    fn orphan_ringing_legs(&mut self, id: CallId, kept: &[LegId]) -> Vec<RingingParty> {
         let now = self.state.meta.now;
-        let is_unanswered = |leg: &&LegRow| {
-            leg.target.is_some() && leg.observed == ObservedLegState::Fresh && Some(leg.id) != continued
-        };
+        let is_unanswered =
+            |leg: &&LegRow| leg.target.is_some() && leg.observed == ObservedLegState::Fresh && !kept.contains(&leg.id);
         let has_any = |call: &&CallRow| call.legs.iter().any(|leg| is_unanswered(&leg));
         let Some(call) = self.state.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();
@@ -168,7 +149,7 @@ impl Engine {
             if let Some(row) = self.state.calls.leg_mut(id, leg.id) {
                 row.observed = ObservedLegState::Ended;
                 row.ended_at = Some(now);
-                row.cause = Some(Cause::NODE_LOST);
+                (row.cause, row.pending_invite) = (Some(Cause::NODE_LOST), None);
             }
             self.close_lost_bill(leg.id);
             self.state.joined.remove(&leg.id);
@@ -197,6 +178,11 @@ impl Engine {
             if !has_live_leg {
                 self.release_agent(&key, &call);
             }
+        }
+        if self.has_level(4) {
+            // A party whose legs were already being cancelled is not rung again.
+            let lost = || call.legs.iter().filter(is_unanswered).filter(|leg| leg.is_in_setup());
+            ringing.retain(|(role, forwarded)| lost().any(|leg| (&leg.role, &leg.forwarded) == (role, forwarded)));
         }
         ringing
     }

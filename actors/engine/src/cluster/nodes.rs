@@ -91,6 +91,7 @@ impl Engine {
             alarms: Vec::new(),
             host: existing.map(|existing| existing.host.clone()).unwrap_or_default(),
             witness,
+            handover: None,
         };
         self.state.nodes.insert(row);
         self.event("node.up", id, [("address", address.to_string().into())]);
@@ -241,7 +242,7 @@ impl Engine {
     pub(crate) fn rebalance(&mut self) {
         self.settle_groups();
         self.return_pinned_addresses();
-        self.evacuate_draining_nodes();
+        self.evacuate_leaving_nodes();
         self.fail_back();
         // Each move reduces the imbalance, so one move per address always suffices.
         for _ in 0..self.state.addresses.len() {
@@ -342,6 +343,7 @@ impl Engine {
         self.reconcile_addresses(&site);
         self.reconcile_registrations(&tenant, &site);
         self.reconcile_bindings(&tenant, &site);
+        self.unregister_predecessors(old_site.as_deref(), &site);
         // A rollback can give an unchanged agent's name to another owner.
         let keeps_pools = self.has_level(3)
             && mode == RemovalMode::Purge

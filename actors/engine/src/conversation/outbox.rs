@@ -70,7 +70,8 @@ impl Engine {
         let fields = [("seq", Value::from(u64::from(row.messages))), ("sender", sender.as_str().into())];
         self.conversation_event("interaction.message", row, fields);
         let id = message_id(row.id, row.messages);
-        let message = new_message(id, now, sender, content, status);
+        let timeline = Some(self.state.meta.lineage.first_index).filter(|first| is_outbound && row.id.index() < *first);
+        let message = Message { timeline, ..new_message(id, now, sender, content, status) };
         self.store_message(rows, &message);
         self.index_message(rows, row, &message, true);
         Ok(message)

@@ -276,6 +276,7 @@ pub(super) fn new_message(
         parts: BTreeMap::new(),
         dismissed: false,
         accepted: Vec::new(),
+        timeline: None,
         undelivered: Vec::new(),
     }
 }

@@ -84,6 +84,19 @@ impl Engine {
         }
     }
 
+    /// Unregisters the phones of extensions that have just passed to another person, which would otherwise ring until
+    /// their registrations expire.
+    pub(crate) fn unregister_predecessors(&mut self, old: Option<&Site>, site: &Site) {
+        let holders = |site: &Site, extension| site.mailboxes.withheld.get(extension).map(|row| row.versions.clone());
+        for extension in site.mailboxes.withheld.keys() {
+            if old.is_some_and(|old| holders(old, extension) != holders(site, extension)) {
+                self.drop_bindings(|_, (tenant, number), binding| {
+                    (tenant, number) == (&site.tenant, extension) && binding.token.is_none()
+                });
+            }
+        }
+    }
+
     fn retain_portal_logins(&mut self, tenant: &TenantId, extension: &Extension, removal: Removal) {
         for row in self.revoke_extension_tokens(tenant, extension) {
             if !row.is_session {

@@ -190,7 +190,8 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
             .filter(|report| local.phase == LegPhase::Up && local.last_transfer_report != Some(*report));
         let report = report.map(|report| Effect::ReportTransfer(leg.id, report));
         effects.extend(report.clone().filter(|_| ends));
-        let defers_invite = matches!(step, Some(Effect::Invite(_))) && (has_caller_left || !can_send);
+        let defers_invite =
+            matches!(step, Some(Effect::Invite(_))) && (has_caller_left || !can_send || row.handover_round.is_some());
         effects.extend(step.filter(|_| !defers_invite));
         let audio = row.audio(leg, observed);
         if local.phase < LegPhase::Ending && audio != local.audio && can_play(&local, &audio) {

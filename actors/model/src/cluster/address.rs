@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::handover::NodeHandover;
 use super::host::{AddressBarReason, DiskStatus, HostReport};
 use super::network::GroupMembership;
 use crate::ids::NodeId;
@@ -41,6 +42,9 @@ pub struct NodeRow {
     /// It votes, but holds no service address and stores no recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub witness: bool,
+    /// Set while it is leaving, and unanswered legs delay the move of its addresses.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub handover: Option<NodeHandover>,
 }
 
 impl NodeRow {
@@ -54,9 +58,14 @@ impl NodeRow {
         self.up && !self.witness
     }
 
-    /// True while it accepts no new addresses and hands over its own, because it is draining or its disk is full.
+    /// True while it accepts no new addresses and hands over its own, because it is draining, full or degraded.
     pub fn is_leaving(&self) -> bool {
-        self.draining || self.host.disk == DiskStatus::Full
+        self.draining || self.is_impaired()
+    }
+
+    /// True while new calls would suffer on it.
+    pub fn is_impaired(&self) -> bool {
+        self.host.disk == DiskStatus::Full || self.host.is_degraded
     }
 
     /// True while it can store new replicas of recordings: its disk has more free space than calls need.

@@ -27,8 +27,9 @@ impl CallRow {
         let epoch = address_epoch.max(self.epoch.saturating_add(1));
         (self.owner, self.epoch, self.moved) = (holder, epoch, true);
         (self.address, self.address_epoch) = (address, address_epoch);
+        self.handover_round = None;
         for leg in &mut self.legs {
-            leg.address = None;
+            (leg.address, leg.handover) = (None, None);
         }
     }
 }

@@ -24,6 +24,9 @@ pub struct ClockRow {
     /// Jumps that retention ignores until an operator confirms the date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed_ms: u64,
+    /// Backward jumps that have been neither confirmed nor corrected.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub set_back_ms: u64,
     /// Backward steps, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reversals: Vec<ClockReversal>,
@@ -108,11 +111,17 @@ impl ClockRow {
                 remaining -= part;
             }
         }
+        // Returning to a date that the cluster has already reached needs no confirmation.
+        let mut new_ms = by_ms;
+        cancel_out(&mut new_ms, &mut self.set_back_ms);
+        if self.set_back_ms <= JUMP_MS_MAX {
+            self.set_back_ms = 0;
+        }
         let is_unexplained = cause == StepCause::Jump && remaining > JUMP_MS_MAX;
-        if is_unexplained || self.lag_ms.saturating_add(by_ms) > OUTAGE_MS_MAX {
-            self.unconfirmed_ms = self.unconfirmed_ms.saturating_add(by_ms);
+        if is_unexplained || self.lag_ms.saturating_add(new_ms) > OUTAGE_MS_MAX {
+            self.unconfirmed_ms = self.unconfirmed_ms.saturating_add(new_ms);
         } else {
-            self.lag_ms += by_ms;
+            self.lag_ms += new_ms;
         }
         by_ms - remaining
     }

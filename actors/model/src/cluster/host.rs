@@ -33,6 +33,9 @@ pub struct HostReport {
     /// Its failure domain, from the node file.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub zone: Option<String>,
+    /// Its disk, CPU or network is so much slower than its peers' that its calls suffer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_degraded: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ use smart_default::SmartDefault;
 use crate::cluster::clock::ClockRow;
 use crate::cluster::zone::Failbacks;
 use crate::ids::ClientName;
+use crate::operations::lineage::Lineage;
 use crate::operations::restore_hold::RestoreHold;
 use crate::time::TimeMs;
 
@@ -61,4 +62,6 @@ pub struct MetaRow {
     /// When feature level 3 became active. Idempotency keys sent before that were ignored.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub level_3_at: Option<TimeMs>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lineage: Lineage,
 }

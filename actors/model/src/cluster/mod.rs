@@ -3,6 +3,7 @@
 pub mod address;
 pub mod calls;
 pub mod clock;
+pub mod handover;
 pub mod host;
 pub mod meta;
 pub mod network;

@@ -205,6 +205,12 @@ pub enum Observation {
     DialogLost {
         leg: LegId,
     },
+    /// The state of an unanswered leg in this handover round. `None` withdraws an earlier report.
+    Handover {
+        leg: LegId,
+        round: u64,
+        report: Option<crate::cluster::handover::LegHandover>,
+    },
 }
 
 impl Observation {
@@ -243,6 +249,7 @@ impl Observation {
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
             | Self::DialogLost { leg }
+            | Self::Handover { leg, .. }
             | Self::AbandonMessageStarted { leg, .. }
             | Self::Carrier { leg, .. }
             | Self::LegVerified { leg }
@@ -278,6 +285,7 @@ impl Observation {
             | Self::LegTimedOut { .. }
             | Self::Carrier { .. }
             | Self::DialogLost { .. }
+            | Self::Handover { .. }
             | Self::AbandonMessageStarted { .. }
             | Self::Referred { .. }
             | Self::DigitsEntered { .. }

@@ -18,6 +18,12 @@ impl Command {
         }
     }
 
+    /// True for one batch of an import.
+    pub fn is_bulk(&self) -> bool {
+        use super::CrmChange::{Import, ImportWithDnc, Task};
+        matches!(self, Self::Crm { change: Import(_) | ImportWithDnc(..) | Task(super::TaskChange::Import { .. }), .. })
+    }
+
     /// True if calls have no audio until the command commits.
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::NodeDown { .. })

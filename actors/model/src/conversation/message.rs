@@ -253,9 +253,18 @@ pub struct Message {
     /// The outstanding recipients of a partially delivered e-mail. The next attempt goes only to them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub undelivered: Vec<FailedRecipient>,
+    /// The first log index of its timeline, if it was added to a restored conversation. Another timeline may have sent
+    /// a different message under the same `id`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub timeline: Option<u64>,
 }
 
 impl Message {
+    /// The id by which bridges and gateways deduplicate it.
+    pub fn external_id(&self) -> String {
+        self.timeline.map_or_else(|| self.id.to_string(), |timeline| format!("{}-{timeline:x}", self.id))
+    }
+
     /// Stores the ids that an attempt returned. Parts that were accepted earlier keep their receipts.
     pub fn record_part_ids(&mut self, ids: Vec<String>) {
         self.parts.retain(|id, _| self.accepted.contains(id));

@@ -225,6 +225,16 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("UserRow.is_disabled", 3),
     ("UserRow.regrant_id", 3),
     ("WebhookSpec.concurrency", 3),
+    ("CallRow.handover_round", 4),
+    ("CallRow.moved_at", 4),
+    ("ClockRow.set_back_ms", 4),
+    ("Host.is_degraded", 4),
+    ("LegRow.handover", 4),
+    ("LegRow.pending_invite", 4),
+    ("Mailboxes.withheld", 4),
+    ("Message.timeline", 4),
+    ("MetaRow.lineage", 4),
+    ("NodeRow.handover", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -569,7 +579,9 @@ variants! {
            PinEntered=PinTyped MenuAnswered DigitsEntered=DigitsTyped AudioStored=SoundKept LegMedia LegVerified=LegHeard AudioMissing=SoundMissing;
         2: Amd Bot;
         3: Admitted Carrier NewPin HungUpDuring ModeratorPinEntered=ModeratorPinTyped AbandonMessageStarted DialogLost;
+        4: Handover;
     }
+    crate::cluster::handover::LegHandover as LegHandover { 4: Movable Ringing Pinned; }
     crate::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::command::Rejection as Refusal {
         1: Unreadable Stale ReplyExpired=Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
@@ -600,6 +612,7 @@ variants! {
         2: DurationWarning Duration Outage Fax TemporaryAssignments=Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
         3: LeadLists RedateSweep Failback ImportUndo Voicemail;
+        4: Handover;
     }
     crate::statistics::counters::StatsEvent as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred

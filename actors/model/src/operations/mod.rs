@@ -7,6 +7,7 @@ pub mod event_types;
 pub mod idempotency;
 pub mod job;
 pub mod job_cursor;
+pub mod lineage;
 pub mod node_alarm;
 pub mod quarantine;
 pub mod removed_objects;

@@ -21,6 +21,18 @@ pub struct Mailboxes {
     /// The default operator of extensions' boxes.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub operator: Option<Target>,
+    /// The extensions that have passed to another person.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub withheld: BTreeMap<Extension, WithheldSettings>,
+}
+
+/// The settings of an extension's previous holder. They have no effect, although the site's files may still list them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WithheldSettings {
+    pub pin: Option<String>,
+    pub email: Option<String>,
+    /// The last site version of each recent holder, which identifies that holder's SIP password.
+    pub versions: Vec<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -44,6 +44,10 @@ impl FakeLegs {
 }
 
 impl Legs for FakeLegs {
+    fn prepare_handover(&self, _leg: LegId) -> Option<strowger_model::cluster::handover::LegHandover> {
+        None
+    }
+
     fn resume(&self, _call: &CallRow, leg: LegId, _patient: bool) -> bool {
         self.record(format!("resume {}", leg.n()));
         true

@@ -3,4 +3,5 @@
 pub mod actor;
 pub mod ca;
 pub mod clock;
+pub mod drill;
 pub mod node;

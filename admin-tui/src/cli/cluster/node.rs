@@ -24,7 +24,7 @@ pub enum NodeVerb {
         #[arg(long, value_name = "S", default_value_t = 3_600)]
         ttl_s: u64,
     },
-    /// Move service addresses and calls off a node, and wait until it is idle
+    /// Move service addresses, calls and leadership off a node, and wait until it is idle
     Drain {
         /// Node ID, such as `2` or `node_2`
         id: String,
@@ -62,10 +62,15 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Drains a node and prints its call count until it reaches zero. The drain continues after a timeout.
 fn drain(session: &Session, id: &str, timeout: Duration) -> Result<Exit, Failure> {
-    let deadline = Instant::now() + timeout;
     let outcome = session.send(Action::NodeDrain { node: id.to_owned() })?;
+    wait_until_drained(session, id, timeout)?;
+    session.print_outcome(&outcome)
+}
+
+/// Prints a draining node's call count until it has handed everything over. The drain continues after a timeout.
+pub(super) fn wait_until_drained(session: &Session, id: &str, timeout: Duration) -> Result<(), Failure> {
+    let deadline = Instant::now() + timeout;
     let mut last_count = None;
     loop {
         let node = session.client.call(ops::node_show(id))?;
@@ -75,8 +80,8 @@ fn drain(session: &Session, id: &str, timeout: Duration) -> Result<Exit, Failure
         if changed && session.output == Output::Table {
             eprintln!("{} has {} calls", crate::text::sanitise(&node.id), node.calls);
         }
-        if node.calls == 0 {
-            return session.print_outcome(&outcome);
+        if node.drained.unwrap_or(node.calls == 0) {
+            return Ok(());
         }
         if Instant::now() >= deadline {
             return Err(Failure::Draining { node: node.id.into(), calls: node.calls });

@@ -4,6 +4,7 @@ pub mod audio;
 mod ca;
 mod connectors;
 mod continuous_backup;
+mod latency;
 mod networks;
 pub mod reachability;
 mod reporting;
@@ -76,6 +77,12 @@ impl Check {
         self
     }
 
+    /// Like [`Self::needs_all_nodes`], for the nodes that hold a service address.
+    fn needs_serving_nodes(self, nodes: &[Node]) -> Self {
+        let serving: Vec<Node> = nodes.iter().filter(|node| !node.service_addresses.is_empty()).cloned().collect();
+        self.needs_all_nodes(&serving)
+    }
+
     /// Sets the outcome of a check that did not pass.
     fn with_severity(mut self, outcome: Outcome) -> Self {
         if self.outcome != Outcome::Passed {
@@ -92,12 +99,13 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     let mut nodes = session.client.call(ops::node_list())?;
     let stats = session.client.call(ops::statistics_live())?;
     let overview = session.client.call(ops::overview())?;
-    let calls = list_if_permitted::<CallAudioQuality>(session, ops::call_list().cast())?.unwrap_or_default();
+    let calls = list_if_permitted::<CallAudioQuality>(session, ops::call_list().cast())?;
     let mut checks = vec![
         check_endpoints(session),
         check_nodes(&nodes).needs_leader(&nodes),
         check_leader(&nodes),
         check_replication_lag(&nodes).needs_all_nodes(&nodes),
+        latency::check_latency(&nodes, &overview.alarms).needs_all_nodes(&nodes),
         check_versions(&nodes).needs_all_nodes(&nodes),
         check_clocks(&overview.alarms).needs_quorum(&overview.alarms).needs_all_nodes(&nodes),
         check_certificate_expiry(&nodes, jiff::Timestamp::now(), &zone).needs_all_nodes(&nodes),
@@ -105,8 +113,8 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         check_queue_stats(&stats),
         check_invariants(&overview),
         reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
-        reachability::check_call_audio(&overview.alarms, &calls).needs_quorum(&overview.alarms),
-        reachability::check_inbound_calls(&overview.alarms),
+        reachability::check_call_audio(&overview.alarms, calls.as_deref()).needs_quorum(&overview.alarms),
+        reachability::check_inbound_calls(&overview.alarms).needs_serving_nodes(&nodes),
         check_recording_replication(cluster.nodes, &overview.alarms)
             .needs_quorum(&overview.alarms)
             .needs_all_nodes(&nodes),
@@ -120,8 +128,9 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         checks.push(check_trunks(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
         checks.extend(networks::run(session));
     }
-    if let Some(extensions) = list_if_permitted(session, ops::extension_list())? {
-        checks.push(check_phone_auth(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
+    match list_if_permitted(session, ops::extension_list()) {
+        Ok(extensions) => checks.extend(extensions.map(|extensions| check_phone_auth(&extensions, &overview.alarms))),
+        Err(failure) => checks.push(unknown(PHONE_AUTH, failure.to_string())),
     }
     checks.extend(ca::run(session, &overview.alarms, &zone));
     checks.extend(routing::run(&cluster, &nodes, &overview.alarms));
@@ -192,24 +201,27 @@ fn check(name: &'static str, problems: &[String], ok_detail: String) -> Check {
     }
 }
 
-fn check_endpoints(session: &Session) -> Check {
-    let endpoints = &session.client.access().endpoints;
-    let failures: Vec<Failure> = endpoints
-        .iter()
-        .enumerate()
-        .filter_map(|(index, _)| session.client.get_from::<Cluster>(index, ops::cluster_show().target()).err())
-        .collect();
-    assess_endpoints(endpoints.len(), &failures)
+fn unknown(name: &'static str, reason: String) -> Check {
+    check(name, &[reason], String::new()).with_severity(Outcome::Unknown)
 }
 
-/// Reports how many endpoints respond, and why the others do not.
-fn assess_endpoints(total: usize, failures: &[Failure]) -> Check {
-    let reasons = failures.iter().map(|failure| match failure {
-        Failure::NoNode { tried } => tried.clone(),
-        other => other.to_string(),
-    });
-    let reasons: Vec<String> = reasons.collect();
-    let count = format!("{} of {total}", total.saturating_sub(failures.len()));
+fn check_endpoints(session: &Session) -> Check {
+    let endpoints = &session.client.access().endpoints;
+    let problem = |index| match session.client.get_from::<Cluster>(index, ops::cluster_show().target()) {
+        Ok(Cluster { leader: Some(_), .. }) => None,
+        Ok(Cluster { nodes_up, nodes, .. }) => {
+            Some(format!("{} has no quorum and reaches {nodes_up} of {nodes} nodes", session.client.endpoint(index)))
+        }
+        Err(Failure::NoNode { tried }) => Some(tried),
+        Err(other) => Some(other.to_string()),
+    };
+    let problems: Vec<String> = (0..endpoints.len()).filter_map(problem).collect();
+    assess_endpoints(endpoints.len(), &problems)
+}
+
+/// Reports how many endpoints respond with quorum, and why the others do not.
+fn assess_endpoints(total: usize, reasons: &[String]) -> Check {
+    let count = format!("{} of {total}", total.saturating_sub(reasons.len()));
     let problems = (!reasons.is_empty()).then(|| format!("{count}; {}", reasons.join(", ")));
     check("URLs given answer", problems.as_slice(), count)
 }
@@ -369,6 +381,7 @@ fn check_trunks(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
 }
 
 const TRUNKS: &str = "trunks can be used";
+const PHONE_AUTH: &str = "phones log in";
 
 /// Finds unregistered extensions with a recent authentication failure, and includes the alarm for phones that use an
 /// unknown extension.
@@ -383,7 +396,7 @@ fn check_phone_auth(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
     }
     rejected.extend(alarms_with_remedy(alarms, "SW0312"));
     let ok_detail = "no recent authentication failures".to_owned();
-    check("phones log in", &rejected, ok_detail).with_severity(Outcome::Warning)
+    check(PHONE_AUTH, &rejected, ok_detail).with_severity(Outcome::Warning)
 }
 
 fn check_queue_stats(stats: &[CallStats]) -> Check {
@@ -412,7 +425,7 @@ fn check_queue_stats(stats: &[CallStats]) -> Check {
 fn check_invariants(overview: &Overview) -> Check {
     let alarms = overview.alarms.iter();
     let problems: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
-    check("invariants hold", &problems, "checked every second".to_owned())
+    check("invariants hold", &problems, "no violations found".to_owned())
 }
 
 /// Reports the recording replication alarms: the leader counts recordings with only one copy, and each node reports
@@ -497,7 +510,7 @@ fn check_state_hashes(nodes: &[Node]) -> Check {
     let compared = hashes.values().flat_map(BTreeMap::values).map(Vec::len).max().unwrap_or(0);
     if problems.is_empty() && compared < nodes.len().min(2) {
         let reason = "no two nodes were at the same log entry".to_owned();
-        return check("states are equal", &[reason], String::new()).with_severity(Outcome::Unknown);
+        return unknown("states are equal", reason);
     }
     check("states are equal", &problems, format!("{compared} nodes compared"))
 }
@@ -540,7 +553,7 @@ fn label(output: Output, value: &str) -> &str {
         "recordings have their sound" => "recording files",
         "a backup is there" => "backup",
         TRUNKS => "trunks",
-        "phones log in" => "phone authentication",
+        PHONE_AUTH => "phone authentication",
         "states are equal" => "state consistency",
         "no alarms" => "alarms",
         "fine" => "ok",

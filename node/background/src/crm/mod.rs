@@ -15,6 +15,7 @@ use strowger_service::NodeContext;
 /// Proposes one batch of a bulk change, then pauses so that calls are committed between batches.
 async fn propose_paced(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
     let _permit = context.imports.acquire().await;
+    context.yield_to_compaction().await;
     let started = Instant::now();
     let reply = context.commands.propose(command, deadline).await;
     let pause = started.elapsed() / limits::IMPORT_PAUSE_DIVISOR;

@@ -197,6 +197,7 @@ mod tests {
         let mut state = State::default();
         for (number, wiped) in (1..).zip(wiped) {
             state.nodes.insert(NodeRow {
+                handover: None,
                 id: NodeId(number),
                 incarnation: 1,
                 address: [192, 0, 2, 1].into(),

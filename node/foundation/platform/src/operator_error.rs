@@ -62,6 +62,10 @@ pub mod code {
     pub const RESTORE_WINDOW: &str = "SW0472";
     /// The archive of a continuous backup cannot be reached.
     pub const BACKUP_ARCHIVE_UNREACHABLE: &str = "SW0473";
+    /// A restore has found a later state that it cannot read.
+    pub const RESTORE_UNKNOWN: &str = "SW0474";
+    /// This build does not reproduce the state in a backup.
+    pub const PREFLIGHT_FAILED: &str = "SW0475";
     /// Recovery requires `--force`.
     pub const RECOVER_NEEDS_FORCE: &str = "SW0118";
 
@@ -127,6 +131,8 @@ pub mod code {
     pub const TASK_CRASHED: &str = "SW0130";
     /// A disk error stopped the store; the process exits so that it is restarted.
     pub const DISK_FAILED: &str = "SW0443";
+    /// A node's disk, CPU or network is much slower than its peers'.
+    pub const NODE_DEGRADED: &str = "SW0409";
     /// A node is catching up with the leader.
     pub const CATCHING_UP: &str = "SW0460";
     /// A request reached a node that is fenced or catching up.
@@ -284,6 +290,8 @@ pub mod code {
     pub const PHONES_STRANDED: &str = "SW0647";
     /// Calls to DIDs arrive without credentials from an address that matches no trunk.
     pub const INBOUND_UNAUTHENTICATED: &str = "SW0646";
+    /// A node rejects new calls because it cannot commit them in time.
+    pub const CALLS_REJECTED: &str = "SW0649";
     /// Poor audio quality across a node's phones or a trunk's calls.
     pub const POOR_AUDIO: &str = "SW0637";
     /// A trunk's TLS certificate failed verification.
@@ -556,6 +564,7 @@ fn exit_code(code: &str) -> Exit {
         | code::BACKUP_DAMAGED
         | code::BACKUP_ARCHIVE_DAMAGED
         | code::BACKUP_FORMAT
+        | code::PREFLIGHT_FAILED
         | code::REHEARSAL_INPUT
         | code::CASE_ACTION_LOOP
         | code::SCRIPT_PINNED

@@ -1,13 +1,14 @@
 //! This node's resource usage, RTP loss and latencies. Counters are sampled only on request, so there is no cost unless
 //! the node is being monitored.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
-use strowger_api::NodeUsage;
+use strowger_api::{AudioGap, NodeUsage};
 use strowger_cluster::ClusterStats;
+use strowger_model::time::TimeMs;
 
 use crate::disk::DiskSpace;
 
@@ -18,6 +19,8 @@ const WINDOW_MIN: Duration = Duration::from_secs(1);
 const WINDOW_SPARSE: Duration = Duration::from_secs(60);
 /// Older samples are too stale to be useful.
 const WINDOW_MAX: Duration = Duration::from_secs(120);
+/// The number of moves whose audio gap is reported.
+const AUDIO_GAPS_MAX: usize = 8;
 
 /// The running totals of a numerator and its denominator.
 type Ratio = (u64, u64);
@@ -36,6 +39,18 @@ struct Sample {
 /// Newest first.
 static SAMPLES: Mutex<VecDeque<Sample>> = Mutex::new(VecDeque::new());
 static RTP: Mutex<Ratio> = Mutex::new((0, 0));
+/// The longest gap in ms, by the time of the move.
+static AUDIO_GAPS: Mutex<BTreeMap<TimeMs, u64>> = Mutex::new(BTreeMap::new());
+
+/// Records how long after its call moved here a leg received its first RTP packet.
+pub fn record_audio_gap(moved_at: TimeMs, gap_ms: u64) {
+    let mut gaps = AUDIO_GAPS.lock();
+    let longest = gaps.entry(moved_at).or_default();
+    *longest = gap_ms.max(*longest);
+    if gaps.len() > AUDIO_GAPS_MAX {
+        gaps.pop_first();
+    }
+}
 
 /// Counts one reporting interval of a leg's inbound RTP.
 pub fn count_rtp(expected: u32, lost: u32) {
@@ -65,6 +80,12 @@ pub fn measure(disk: Option<DiskSpace>, cluster: &ClusterStats, peer_rtt: Option
         disk_bytes: disk.map(|space| space.size.saturating_sub(space.free)),
         disk_total_bytes: disk.map(|space| space.size),
         peer_rtt_us: peer_rtt.and_then(|rtt| u64::try_from(rtt.as_micros()).ok()),
+        sync_ms: Some(cluster.vitals.sync_ms),
+        audio_gaps: AUDIO_GAPS
+            .lock()
+            .iter()
+            .map(|(at, gap_ms)| AudioGap { moved_at: (*at).into(), gap_ms: *gap_ms })
+            .collect(),
         ..rates(&samples).unwrap_or_default()
     }
 }

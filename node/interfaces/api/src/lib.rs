@@ -20,6 +20,7 @@ mod campaigns;
 mod cases;
 mod cdr_pages;
 mod clock;
+mod consistency;
 mod conversations;
 mod counted_events;
 mod customer_columns;
@@ -107,6 +108,7 @@ pub use self::cases::{
 };
 pub use self::cdr_pages::{CdrPage, SiteReport, SiteTopic};
 pub use self::clock::{ClusterClock, DateConfirmation};
+pub use self::consistency::{LOG_INDEX_HEADER, PREFER_LOCAL_READ, STALE_HEADER};
 pub use self::conversations::{
     AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem, ConversationBulkResult,
     ConversationCommand, ConversationDraft, ConversationMessage, MailboxImport, MessageAttachment, MessageProblem,
@@ -151,7 +153,7 @@ pub use self::live::{Agent, AgentParty, Call, Leg, Queue, QueueMembership, Regis
 pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
-pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone};
+pub use self::nodes::{AudioGap, Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneRequest, PhonesImported};
 pub use self::portal::{Portal, PortalCall};

@@ -155,6 +155,18 @@ pub struct Node {
     /// Resource usage.
     #[serde(default)]
     pub usage: NodeUsage,
+    /// True once a draining node has handed over its calls, its service addresses and its leadership.
+    #[serde(default)]
+    pub drained: Option<bool>,
+}
+
+/// The interruption of the calls that a node has taken over at one moment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AudioGap {
+    /// When the calls moved.
+    pub moved_at: Timestamp,
+    /// The longest time from then until a party's first RTP packet reached this node.
+    pub gap_ms: u64,
 }
 
 /// A node's resource usage. Values are `null` or absent if the node is unreachable or cannot measure them.
@@ -186,6 +198,12 @@ pub struct NodeUsage {
     /// The smoothed round-trip time to the slowest connected peer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer_rtt_us: Option<u64>,
+    /// The duration of its last disk sync, or of a longer write in progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync_ms: Option<u64>,
+    /// The latest moves of calls to this node, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub audio_gaps: Vec<AudioGap>,
 }
 
 /// An invitation to join the cluster.

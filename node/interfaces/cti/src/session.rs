@@ -32,20 +32,22 @@ pub(crate) struct Session {
 }
 
 impl Cti {
-    pub(crate) fn login(self: &Arc<Self>, connection: &mut Connection, token: &str) -> Result<Session, ApiError> {
+    pub(crate) async fn login(self: &Arc<Self>, connection: &mut Connection, token: &str) -> Result<Session, ApiError> {
         self.context.check_available()?;
+        self.context.read_barrier().await?;
         let principal = login::with_token(&self.context, token, connection.source)?;
         self.open_session(connection, &principal)
     }
 
     /// Logs in with the response to an MD5 challenge.
-    pub(crate) fn login_with_key(
+    pub(crate) async fn login_with_key(
         self: &Arc<Self>,
         connection: &mut Connection,
         user: &str,
         challenge_and_key: (&str, &str),
     ) -> Result<Session, ApiError> {
         self.context.check_available()?;
+        self.context.read_barrier().await?;
         let principal = login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
         self.open_session(connection, &principal)
     }
@@ -67,7 +69,11 @@ impl Session {
     pub(crate) async fn next(&mut self) -> io::Result<Arc<Batch>> {
         loop {
             let validity = self.validity()?;
-            if let Ok(batch) = timeout(validity, self.batches.recv()).await {
+            let batch = tokio::select! {
+                batch = timeout(validity, self.batches.recv()) => batch,
+                () = self.cti.context.until_stale() => return Err(io::Error::other("no quorum")),
+            };
+            if let Ok(batch) = batch {
                 self.validity()?;
                 return batch.map_err(|_| io::Error::other("slow consumer"));
             }
@@ -159,6 +165,7 @@ impl Session {
         handler: Handler<I, O>,
         input: I,
     ) -> Result<O, ApiError> {
+        self.cti.context.read_barrier().await?;
         let principal = self.principal()?;
         let audited = self.cti.context.permit(&principal, route(operation), path_params)?;
         let mask = principal.mask.clone();

@@ -3,6 +3,7 @@
 pub mod channels;
 pub mod jobs;
 pub mod reporting;
+pub mod store;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};

@@ -22,6 +22,14 @@ impl NodeContext {
     pub async fn commit(&self, command: &Command) -> Result<Reply, ApiError> {
         commit(self, command, limits::COMMIT_DEADLINE).await
     }
+
+    /// Delays bulk work while a node's store is close to a write stall, which would delay calls too.
+    pub async fn yield_to_compaction(&self) {
+        let deadline = Instant::now() + limits::WRITE_PRESSURE_WAIT;
+        while self.cluster.has_write_pressure() && Instant::now() < deadline {
+            sleep(limits::POLL_INTERVAL).await;
+        }
+    }
 }
 
 /// Proposes a command, with its author, and waits for its reply.
@@ -38,6 +46,9 @@ pub async fn commit(context: &NodeContext, command: &Command, deadline: Duration
 }
 
 async fn propose(context: &NodeContext, command: &Command, deadline: Duration) -> Result<Reply, ApiError> {
+    if command.is_bulk() {
+        context.yield_to_compaction().await;
+    }
     context.require_quorum().await?;
     let command = with_author(command);
     let reply = tokio::select! {

@@ -91,6 +91,15 @@ pub const CDRS_PER_BATCH: usize = 20_000;
 /// the requested range. No real call lasts a day.
 pub const CALL_MS_MAX: u64 = 24 * 3_600_000;
 
+/// A node that has been without quorum for this long serves no local reads or event streams either.
+pub const STALE_AFTER: Duration = Duration::from_secs(5);
+
+/// How long a request waits for a node with quorum to catch up with the leader.
+pub const READ_BARRIER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The longest that a batch of bulk work waits for a store to finish compacting. The bound keeps requests progressing.
+pub const WRITE_PRESSURE_WAIT: Duration = Duration::from_secs(2);
+
 /// Polling interval while waiting for quorum or for an entry to be applied.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

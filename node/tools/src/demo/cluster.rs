@@ -223,6 +223,7 @@ mod tests {
 
     fn row(id: &str, state: &str, role: &str) -> Node {
         Node {
+            drained: None,
             witness: false,
             zone: None,
             usage: Default::default(),

@@ -15,6 +15,7 @@ mod events;
 mod fast_resume;
 mod fax;
 mod feature_code;
+mod handover;
 mod optional_srtp;
 mod outgoing;
 mod play;
@@ -50,6 +51,7 @@ use strowger_actors::ports::{DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFut
 use strowger_media::{Engine, PlayToken, Ringback};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
+use strowger_model::cluster::handover::LegHandover;
 use strowger_model::ids::{BlobId, CallId, LegId, TenantId, TenantKey, TrunkName};
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::ivr::flow::lookup::LookupRequest;
@@ -72,6 +74,7 @@ pub(super) use self::audio_status::on_media_received;
 pub use self::caller_probes::watch_callers;
 pub use self::events::{redeliver_buffered, run};
 pub(super) use self::fast_resume::wait_resumed;
+pub use self::handover::RingingCheckpoint;
 pub(super) use self::outgoing::{flows_to, is_trunk_host, route_set, to_sip_flow};
 pub use self::prewarm::run_prewarm;
 pub(super) use self::provisional_recording::watch_provisional_recordings;
@@ -162,6 +165,8 @@ pub(super) struct LegEntry {
     moved_at: Option<Instant>,
     /// The carrier may still be using the SDP offer of the leg's previous owner.
     has_stale_offer: bool,
+    /// The last checkpoint of its pending INVITE, in plaintext and encrypted.
+    exported: Option<(Vec<u8>, Vec<u8>)>,
     /// Which quarter of the sequence number space our RTP stream was in at the last checkpoint.
     rtp_quadrant: u8,
     /// The announcement that the caller has left, if one is to be played.
@@ -605,6 +610,10 @@ impl Legs for NodeLegs {
         } else {
             self.invite_when_connected(call, leg);
         }
+    }
+
+    fn prepare_handover(&self, leg: LegId) -> Option<LegHandover> {
+        self.handover_report(leg)
     }
 
     fn alert(&self, leg: LegId, early: Option<LegId>) {

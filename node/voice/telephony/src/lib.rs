@@ -54,6 +54,7 @@ use tokio::sync::mpsc;
 use tracing::info;
 
 use self::legs::LegTable;
+pub use self::legs::RingingCheckpoint;
 pub use self::network::transports::SipPorts;
 use self::signalling::handler::SipHandler;
 use self::survivability::Survivability;

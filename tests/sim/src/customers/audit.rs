@@ -114,6 +114,7 @@ pub fn is_call_deadline(key: &[u8]) -> bool {
         | Deadline::LeadLists
         | Deadline::Voicemail(_)
         | Deadline::Failback
+        | Deadline::Handover
         | Deadline::RedateSweep
         | Deadline::Merge(..) => false,
     })

@@ -94,6 +94,8 @@ fn random_faults_violate_no_property() {
     for activity in [
         "messages handled",
         "clock steps",
+        "restores",
+        "leadership transfers",
         "redeliveries",
         "chat replies",
         "outbox deliveries",

@@ -88,7 +88,7 @@ fn others(node: u64) -> [u64; 2] {
 }
 
 /// Compiles the fault-injection shim; `None` without a C compiler.
-fn build_shim(dir: &Path) -> Option<PathBuf> {
+pub(super) fn build_shim(dir: &Path) -> Option<PathBuf> {
     let library = dir.join("shim.so");
     let mut compile = Command::new("cc");
     compile.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library);

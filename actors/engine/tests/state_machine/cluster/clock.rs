@@ -156,6 +156,20 @@ fn corrected_jump_clears_the_retention_hold() {
 }
 
 #[test]
+fn clocks_that_go_back_need_correction_or_confirmation() {
+    let mut world = world_with_cdr();
+    let offsets = |world: &World| (clock(world).set_back_ms, clock(world).unconfirmed_ms);
+    step_clock(&mut world, -YEAR, StepCause::Start);
+    assert_eq!(offsets(&world), (YEAR.unsigned_abs(), 0));
+    step_clock(&mut world, YEAR, StepCause::Jump);
+    assert_eq!(offsets(&world), (0, 0), "the correction raises no alarm");
+    step_clock(&mut world, -2 * DAY, StepCause::Jump);
+    assert_ne!(offsets(&world), (0, 0));
+    world.propose(Command::ConfirmDate(TimeMs(world.now)));
+    assert_eq!(offsets(&world), (0, 0));
+}
+
+#[test]
 fn backdated_records_get_their_full_retention_period() {
     let mut world = world_with_cdr();
     step_clock(&mut world, -YEAR, StepCause::Jump);

@@ -182,6 +182,10 @@ fn drained_node_keeps_its_fixed_addresses() {
     pin_addresses(&mut world);
     let node = NodeId(2);
     assert_eq!(world.act(Action::Drain { node, on: true }), Reply::Done);
+    for ringing in &calls[1..] {
+        assert_eq!(world.row(*ringing).owner, node, "an INVITE cannot continue from another address");
+        world.agent_answers(*ringing);
+    }
     assert_eq!(address_counts(&world), BTreeMap::from([(1, 2), (2, 2), (3, 2)]));
     for call in calls.iter().chain([&other]) {
         assert_ne!(world.row(*call).owner, node);

@@ -106,7 +106,7 @@ fn invalid_service_addresses_are_refused() {
         incarnation: 1,
         address: ip("192.0.2.4"),
         version: String::new(),
-        level: 3,
+        level: strowger_model::ports::FEATURE_LEVEL,
         witness: false,
     };
     assert_eq!(world.propose(up), Reply::Done);

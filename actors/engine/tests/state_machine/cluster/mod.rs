@@ -5,6 +5,7 @@ mod continued_invite;
 mod dual_stack;
 mod fencing;
 mod fixed_addresses;
+mod handover;
 mod host_reports;
 mod leg_recovery;
 mod networks;

@@ -106,6 +106,7 @@ fn failover_plan_matches_the_actual_failover() {
             let planned = planned.map(|(call, anchor)| {
                 let mut row = world.row(call);
                 row.move_to(anchor);
+                row.moved_at = Some(strowger_model::time::TimeMs(world.now));
                 (call, row)
             });
             let planned: BTreeMap<CallId, CallRow> = planned.collect();
@@ -223,20 +224,6 @@ fn unanswered_call_fails_over_only_with_a_stored_invite() {
     assert_eq!(world.cdr(lost).disposition, Disposition::NodeLost);
     assert!(world.is_live(call), "the stored INVITE can be answered");
     world.run();
-    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
-}
-
-#[test]
-fn drained_node_hands_over_its_calls() {
-    let (mut world, calls, other) = busy_cluster();
-    let reply = world.act(Action::Drain { node: NodeId(2), on: true });
-    assert_eq!(reply, Reply::Done);
-    assert!(!address_counts(&world).contains_key(&2), "{:?}", address_counts(&world));
-    for call in calls.iter().chain([&other]) {
-        assert_ne!(world.row(*call).owner, NodeId(2));
-    }
-    assert_eq!(world.agent("amy"), AgentState::Talking);
-    assert!(world.cdrs().is_empty());
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
 

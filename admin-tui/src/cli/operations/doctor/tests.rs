@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn node(id: &str, applied: u64, hash: &str) -> Node {
+pub(super) fn node(id: &str, applied: u64, hash: &str) -> Node {
     Node {
         id: id.into(),
         address: "127.0.0.1".to_owned(),
@@ -18,6 +18,7 @@ fn node(id: &str, applied: u64, hash: &str) -> Node {
         witness: false,
         zone: None,
         usage: Default::default(),
+        drained: None,
         sip_certificate_expires_at: None,
         detail: None,
         scrubbed_at: None,
@@ -39,7 +40,7 @@ fn state_hashes_are_compared_only_at_the_same_index() {
 #[test]
 fn unreachable_endpoint_is_counted_and_named() {
     let tried = "http://127.0.0.1:8080 refused".to_owned();
-    let result = assess_endpoints(3, &[Failure::NoNode { tried }]);
+    let result = assess_endpoints(3, &[tried]);
     assert_eq!(result.outcome, Outcome::Failed);
     assert_eq!(result.detail, "2 of 3; http://127.0.0.1:8080 refused");
     assert_eq!(assess_endpoints(3, &[]).detail, "3 of 3");

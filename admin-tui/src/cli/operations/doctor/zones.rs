@@ -2,7 +2,7 @@
 
 use strowger_api::{Alarm, Node, Zone, ops};
 
-use super::{Check, Outcome, alarms_with_remedy, check, list_if_permitted};
+use super::{Check, Outcome, alarms_with_remedy, check, list_if_permitted, unknown};
 use crate::cli::Session;
 
 const NAME: &str = "zones";
@@ -17,7 +17,7 @@ pub(super) fn run(session: &Session, nodes: &[Node], alarms: &[Alarm]) -> Option
     problems.extend(alarms_with_remedy(alarms, "SW1239"));
     Some(match list_if_permitted(session, ops::zone_list()) {
         Ok(zones) => assess(&zones?, problems).needs_leader(nodes).needs_quorum(alarms),
-        Err(failure) => unknown(failure.to_string()),
+        Err(failure) => unknown(NAME, failure.to_string()),
     })
 }
 
@@ -28,15 +28,11 @@ fn assess(zones: &[Zone], problems: Vec<String>) -> Check {
     }
     if zones.iter().any(|zone| zone.recordings_at_risk.is_none() || zone.attachments_at_risk.is_none()) {
         let reason = "quorum and service survive the loss of any one zone; the file replica count timed out";
-        return unknown(reason.to_owned());
+        return unknown(NAME, reason.to_owned());
     }
     let names: Vec<&str> = zones.iter().map(|zone| zone.name.as_str()).collect();
     let names = names.join(", ");
     check(NAME, &[], format!("the cluster survives the loss of any one of {names}"))
-}
-
-fn unknown(reason: String) -> Check {
-    check(NAME, &[reason], String::new()).with_severity(Outcome::Unknown)
 }
 
 /// Describes the impact of losing a zone, if any.

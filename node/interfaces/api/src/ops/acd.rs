@@ -15,7 +15,7 @@ operations! {
         "agent show" [Queues, Queues, Own], Standard, errors [404];
     /// Lists queues.
     queue_list(): GET "/v1/queues" -> [Queue],
-        "queue list" [Queues, Queues, No], Standard,
+        "queue list" [Queues, Queues, No], Standard + Status,
         ui [Fields("name waiting longest_wait_ms agents_ready agents_signed_in strategy")];
     /// Returns a queue.
     queue_show(name): GET "/v1/queues/{name}" -> Queue,
@@ -54,13 +54,13 @@ operations! {
         ui [Key("agent"), Fields("agent name status scheduled_ms worked_ms adherence_permille")];
     /// Returns the supervisor overview.
     overview(): GET "/v1/overview" -> Overview,
-        "overview" [Queues, Queues, No], Standard, ui [Hidden];
+        "overview" [Queues, Queues, No], Standard + Status, ui [Hidden];
     /// Returns the supervisor dashboard.
     dashboard(): GET "/v1/board" query(DashboardQuery) -> Dashboard,
-        "board" [Queues, Queues, No], Standard, ui [Hidden];
+        "board" [Queues, Queues, No], Standard + Status, ui [Hidden];
     /// Returns what has changed in the dashboard, the agents or the live calls.
     live(): GET "/v1/live" query(LiveQuery) -> LiveChanges,
-        "console updates" [Queues, Queues, No], Standard, errors [400], ui [Hidden];
+        "console updates" [Queues, Queues, No], Standard + Status, errors [400], ui [Hidden];
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
     abandoned_caller_list(): GET "/v1/unreached" -> [AbandonedCaller],
         "callback unreached" [Queues, Queues, No], Standard,

@@ -8,7 +8,7 @@ use crate::*;
 operations! {
     /// Lists live calls, oldest first.
     call_list(): GET "/v1/calls" query(CallQuery) -> [Call],
-        "call list" [Queues, Queues, Own], Standard, errors [404],
+        "call list" [Queues, Queues, Own], Standard + Status, errors [404],
         ui [Fields("from to state queue agent started_at")];
     /// Returns a live call.
     call_show(id): GET "/v1/calls/{id}" -> Call,

@@ -159,6 +159,8 @@ pub enum Flag {
     Portal,
     /// Not a `GET`, but safe to repeat, so it ignores `Idempotency-Key`.
     Repeatable,
+    /// Shows the state of the cluster, so a node without quorum still serves it to the cluster's admin token.
+    Status,
 }
 
 /// The body of a request or response.

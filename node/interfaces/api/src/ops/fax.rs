@@ -8,7 +8,7 @@ use crate::*;
 operations! {
     /// Lists the fax lines of the token's queues.
     fax_lines(): GET "/v1/fax-lines" -> [FaxLine],
-        "fax lines" [Queues, Queues, Own], Standard;
+        "fax lines" [Queues, Queues, Own], Standard + Status;
     /// Lists sent and received faxes, newest first.
     fax_list(): GET "/v1/faxes" query(FaxQuery) -> [Fax],
         "fax list" [Queues, Queues, Own], Standard, errors [400],

@@ -8,7 +8,7 @@ use crate::*;
 operations! {
     /// Lists active alarms, one per cause, most severe first.
     alarm_list(): GET "/v1/alarms" -> [Alarm],
-        "alarm list" [Queues, Queues, No], Standard, ui [Key("code about"), Fields("code severity what since_at")];
+        "alarm list" [Queues, Queues, No], Standard + Status, ui [Key("code about"), Fields("code severity what since_at")];
     /// Streams events over a WebSocket.
     events(): GET "/v1/events" query(EventQuery) -> _,
         "events" [Queues, Queues, Own], Untimed + Unlisted;
@@ -17,7 +17,7 @@ operations! {
         "alarm acknowledge" [All, No, No], Standard, errors [404, 503];
     /// Lists the copies of the reporting database, with their lag and backfill progress.
     reporting_status(): GET "/v1/reporting" -> [ReportingCopy],
-        "reporting status" [All, All, No], Standard,
+        "reporting status" [All, All, No], Standard + Status,
         ui [Title("Reporting databases"), Key("node database"), Fields("node database state lag_ms detail")];
     /// Starts rebuilding a copy of the reporting database, and returns its status.
     reporting_rebuild(): POST "/v1/reporting/rebuild" body(ReportingRebuild) -> [ReportingCopy],
@@ -63,7 +63,7 @@ operations! {
         "backup" [No, No, No], Untimed, errors [409, 503];
     /// Returns the OpenAPI document.
     openapi_document(): GET "/v1/openapi.json" -> _,
-        "description of the interface" [Yes, Yes, Yes], Standard + Unlisted;
+        "description of the interface" [Yes, Yes, Yes], Standard + Status + Unlisted;
     /// Liveness probe: the process responds, is not fenced off, and signalling and call processing are running.
     health_live(): GET "/health/live" -> _,
         "health live" Public, Probe, errors [503];

@@ -24,7 +24,7 @@ operations! {
         "hours show" [All, All, No], Standard, errors [400, 404], ui [Title("hours on a date")];
     /// Tests how a call would be routed, without placing it.
     route_test(): GET "/v1/route" query(RouteTestQuery) -> RouteTest,
-        "route test" [All, All, No], Standard, errors [400, 404];
+        "route test" [All, All, No], Standard + Status, errors [400, 404];
     /// Lists blocked callers.
     blocklist_list(): GET "/v1/blocklist" -> [BlockedCaller],
         "blocklist list" [All, No, No], Standard, ui [Fields("caller reason calls added_by added_at")];

@@ -69,7 +69,7 @@ operations! {
         "session show" [Yes, Yes, Yes], Account + Portal;
     /// Lists the operations that the caller may use on at least one object, as `METHOD PATH` or a command's `type`.
     session_permissions(): GET "/v1/session/permissions" -> [String],
-        "session permissions" [Yes, Yes, Yes], Account, ui [Hidden];
+        "session permissions" [Yes, Yes, Yes], Account + Status, ui [Hidden];
     /// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
     session_token(): POST "/v1/session/token" -> SessionToken,
         "session token" [Yes, Yes, Yes], Account + Essential + Portal + Repeatable, errors [400], ui [Hidden];

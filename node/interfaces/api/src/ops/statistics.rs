@@ -14,7 +14,7 @@ operations! {
         "queue log" [Queues, Queues, No], Standard, errors [400];
     /// Returns cumulative statistics since the cluster was created.
     statistics_live(): GET "/v1/figures" query(StatisticsQuery) -> [CallStats],
-        "figures" [Queues, Queues, No], Standard, errors [404],
+        "figures" [Queues, Queues, No], Standard + Status, errors [404],
         ui [Title("Statistics"), Key("name queue channel"),
             Fields("name offered answered abandoned sl_permille asa_ms aht_ms")];
     /// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.

@@ -5,8 +5,8 @@ use crate::*;
 operations! {
     /// Lists trunks.
     trunk_list(): GET "/v1/trunks" -> [Trunk],
-        "trunk list" [All, All, No], Standard, ui [Fields("name state in_use channels peak")];
+        "trunk list" [All, All, No], Standard + Status, ui [Fields("name state in_use channels peak")];
     /// Returns a trunk.
     trunk_show(name): GET "/v1/trunks/{name}" -> Trunk,
-        "trunk show" [All, All, No], Standard, errors [404];
+        "trunk show" [All, All, No], Standard + Status, errors [404];
 }

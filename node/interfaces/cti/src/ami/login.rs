@@ -29,7 +29,7 @@ pub(super) async fn log_in(
         let mut response = Response::for_request(&request);
         match action(&request).as_str() {
             "login" => {
-                let manager = authenticate(cti, connection, &request, &challenge);
+                let manager = authenticate(cti, connection, &request, &challenge).await;
                 match &manager {
                     Ok(manager) => manager.accept_login(connection, &request, &mut response),
                     Err(Failure(message)) => response.error(message),
@@ -53,12 +53,17 @@ fn is_md5(request: &Request) -> bool {
     request.get("AuthType").is_some_and(|kind| kind.eq_ignore_ascii_case("md5"))
 }
 
-fn authenticate(cti: Arc<Cti>, connection: &mut Connection, login: &Request, challenge: &str) -> Outcome<Manager> {
+async fn authenticate(
+    cti: Arc<Cti>,
+    connection: &mut Connection,
+    login: &Request,
+    challenge: &str,
+) -> Outcome<Manager> {
     let user = login.get("Username").unwrap_or_default();
     let key = login.get("Key").filter(|_| is_md5(login));
     let session = match key {
-        Some(key) => cti.login_with_key(connection, user.trim_end_matches(FREEPBX_SUFFIX), (challenge, key)),
-        None => cti.login(connection, login.get("Secret").unwrap_or_default()),
+        Some(key) => cti.login_with_key(connection, user.trim_end_matches(FREEPBX_SUFFIX), (challenge, key)).await,
+        None => cti.login(connection, login.get("Secret").unwrap_or_default()).await,
     };
     let session = session.map_err(|error| match (error.0.code == code::UNAUTHORIZED, key) {
         (true, None) => Failure::from("Authentication failed"),

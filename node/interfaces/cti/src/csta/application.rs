@@ -28,7 +28,7 @@ pub(super) struct Application {
 
 impl Application {
     /// Handles `StartApplicationSession`. The error is the negative response.
-    pub fn start(
+    pub async fn start(
         cti: &Arc<Cti>,
         connection: &mut Connection,
         request: &Element,
@@ -41,7 +41,7 @@ impl Application {
             let detail = "sessions cannot be recovered: start a new one, and restart the monitors";
             return Err(negative_response(START, "invalidApplicationInfo", detail));
         }
-        let login = cti.login(connection, request.value("password").unwrap_or_default());
+        let login = cti.login(connection, request.value("password").unwrap_or_default()).await;
         let session = login.map_err(|error| {
             let api_error = error.0;
             let (error, next) = match &*api_error.code {

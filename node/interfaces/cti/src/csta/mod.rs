@@ -40,13 +40,13 @@ const AVAYA: &str = "http://www.avaya.com/csta";
 pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
     let mut link = Link { connection, input: BytesMut::new() };
     while let Some((invoke, request)) = link.receive().await? {
-        let started = request.map_err(Failure::element).and_then(|request| {
-            if request.name != application::START {
-                let detail = "send StartApplicationSession first";
-                return Err(Failure::operation("securityViolation", detail).element());
+        let started = match request {
+            Ok(request) if request.name == application::START => {
+                Application::start(&cti, &mut link.connection, &request).await
             }
-            Application::start(&cti, &mut link.connection, &request)
-        });
+            Ok(_) => Err(Failure::operation("securityViolation", "send StartApplicationSession first").element()),
+            Err(failure) => Err(failure.element()),
+        };
         match started {
             Err(error_response) => link.respond(invoke, error_response).await?,
             Ok((response, application, session)) => {

@@ -20,6 +20,7 @@ use strowger_service::error::ApiError;
 use strowger_service::idempotency::window_ms;
 use strowger_service::security::principal::{AuditedAction, Principal, unauthorized, with_principal};
 
+use super::consistency::StaleRead;
 use super::idempotency;
 use super::listen::{ConnectionAuth, Peer};
 use super::security::login;
@@ -42,7 +43,13 @@ pub async fn authorize(
         },
     };
     let is_missing = credential.is_none();
-    let principal = credential.and_then(|token| context.authenticate(token));
+    let mut principal = credential.and_then(|token| context.authenticate(token));
+    if let Some(stale) = request.extensions().get::<StaleRead>() {
+        match stale.admit(&context, principal) {
+            Ok(admin) => principal = Some(admin),
+            Err(error) => return error.into_response(),
+        }
+    }
     let secret = credential.unwrap_or_default().to_owned();
     if let Some(principal) = &principal
         && let Some(connection) = request.extensions().get::<ConnectionAuth>()
@@ -67,7 +74,7 @@ pub async fn authorize(
     let mask = match requested_privacy(request.uri()) {
         PrivacyLevel::Full => principal.mask.clone(),
         level => Mask::for_role(&context.state.read(), principal.role)
-            .at_most(level)
+            .at_most(level.max(principal.mask.level()))
             .hiding_content(principal.mask.redacts_content()),
     };
     let (audited, handler) = match permit(&context, &principal, &mut request).await {

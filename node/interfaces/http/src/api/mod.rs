@@ -12,6 +12,7 @@ mod auth;
 mod call;
 mod cluster;
 mod commands;
+mod consistency;
 mod conversation;
 mod crm;
 mod demo;

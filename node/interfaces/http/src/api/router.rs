@@ -97,10 +97,16 @@ fn declared_router(context: Arc<NodeContext>) -> Router {
         .merge(routes_of(Class::Untimed).layer(limit(Class::Untimed)))
         .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::authorize));
-    routes_of(Class::Probe)
+    let consistent = authenticated
         // The path itself is the secret.
         .route("/listen/{pass}", get(recording::link::open))
         .merge(conversation::connectors::public_routes())
+        .merge(conversation::chat::routes())
+        .merge(conversation::sms::public_routes())
+        .merge(conversation::unsubscribe::public_routes())
+        .merge(security::login::public_routes(routes_of(Class::Login)))
+        .route_layer(middleware::from_fn_with_state(Arc::clone(&context), super::consistency::gate));
+    routes_of(Class::Probe)
         // Static assets, which contain no data.
         .route("/agent", pages::page("agent.html"))
         .route("/portal", pages::page("portal.html"))
@@ -110,11 +116,8 @@ fn declared_router(context: Arc<NodeContext>) -> Router {
         .route("/review/{id}", pages::page("review.html"))
         .route("/page/{*name}", get(pages::serve_asset))
         .merge(super::embed::routes())
-        .merge(conversation::chat::routes())
-        .merge(conversation::sms::public_routes())
-        .merge(conversation::unsubscribe::public_routes())
-        .merge(security::login::public_routes(routes_of(Class::Login)))
-        .merge(authenticated)
+        .merge(conversation::chat::static_routes())
+        .merge(consistent)
         .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
         .layer(middleware::from_fn_with_state(Arc::clone(&context), readiness_gate::gate))

@@ -162,6 +162,7 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
 fn alerts_and_dashboard_use_metrics_that_exist() {
     let mut exported = sample();
     append_backup_lag(&mut exported, 0);
+    store::append(&mut exported, &Default::default());
     reporting::append(&mut exported, &[]);
     jobs::append(&mut exported, &Default::default());
     channels::append(&mut exported, &Default::default(), Default::default());

@@ -290,6 +290,24 @@ impl Endpoint {
         Ok(self.leg_handle(token))
     }
 
+    /// Continues an INVITE that [`Leg::pending_invite`] exported on another node. `epoch` must exceed all earlier ones.
+    pub fn import_invite(
+        &self,
+        invite: crate::leg::PendingInvite,
+        epoch: u32,
+        sink: LegSink,
+    ) -> Result<Leg, StartError> {
+        let (token, flow) = (invite.dialog.token, invite.dialog.flow);
+        let cell = Arc::new(Mutex::new(LegMachine::from_pending(invite, epoch, sink)?));
+        // The leg stays locked until its transaction exists, so that a response cannot overtake that.
+        let mut machine = cell.lock();
+        self.core.add_leg(token, Arc::clone(&cell))?;
+        machine.continue_invite(&self.core);
+        drop(machine);
+        self.retain_flow(&flow, limits::CALL_FLOW_TTL);
+        Ok(self.leg_handle(token))
+    }
+
     /// Restores a pending inbound INVITE saved by [`IncomingInvite::raw`]. `epoch` must exceed all earlier ones. The
     /// leg starts as if no response had been sent, whatever the previous owner did. Responding again is harmless: a
     /// caller that already has the response just repeats its ACK.

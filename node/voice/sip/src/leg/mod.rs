@@ -17,6 +17,7 @@ mod early_media;
 mod info;
 mod machine;
 mod ok_probe;
+mod pending_invite;
 mod prack;
 mod redirect;
 mod refer;
@@ -28,6 +29,7 @@ mod uas;
 mod update;
 
 pub(crate) use machine::{LegCell, LegMachine};
+pub use pending_invite::PendingInvite;
 pub(crate) use roaming::RequestSource;
 pub use uac::InviteSpec;
 

@@ -272,6 +272,7 @@ impl LegMachine {
 }
 
 /// An early dialog created by our INVITE.
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub(super) struct EarlyDialog {
     tag: String,
     local_cseq: u32,
@@ -282,6 +283,13 @@ pub(super) struct EarlyDialog {
     is_answered: bool,
     /// The peer's latest SDP, if it has modified the session in this early dialog.
     updated_sdp: Option<String>,
+}
+
+impl EarlyDialog {
+    /// The previous owner may have sent further requests, and acknowledged further responses.
+    pub(super) fn into_resumed(self, cseq_floor: u32) -> Self {
+        Self { local_cseq: self.local_cseq.max(cseq_floor), rseq: None, ..self }
+    }
 }
 
 /// UAC side.

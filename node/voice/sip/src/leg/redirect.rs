@@ -10,7 +10,7 @@ use crate::registrar::redirect_targets;
 use crate::transport::Flow;
 
 /// The target set of an INVITE.
-#[derive(Default)]
+#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct Redirects {
     targets: Vec<(Uri, Flow)>,
     tried: usize,

@@ -55,7 +55,7 @@ pub(super) struct UacInvite {
     pub(super) request: Option<Request>,
     pub(super) cseq: u32,
     /// In-dialog CSeqs start above this.
-    cseq_floor: u32,
+    pub(super) cseq_floor: u32,
     pub(super) had_offer: bool,
     pub(super) has_provisional: bool,
     pub(super) cancelled: bool,
@@ -68,10 +68,10 @@ pub(super) struct UacInvite {
     pub(super) attempts: u32,
     pub(super) reports_crossed: bool,
     /// The untried [`InviteSpec::fallback_sdps`].
-    fallback_sdps: Vec<String>,
+    pub(super) fallback_sdps: Vec<String>,
     pub(super) redirects: Redirects,
     /// The latest provisional SDP per To tag.
-    early_sdps: Vec<(Option<String>, String)>,
+    pub(super) early_sdps: Vec<(Option<String>, String)>,
 }
 
 impl UacInvite {

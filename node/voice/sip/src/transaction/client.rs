@@ -95,6 +95,13 @@ impl ClientTx {
         );
     }
 
+    /// Takes over an INVITE that another node has sent, and that has had a provisional response.
+    pub(super) fn resume(&mut self, io: &dyn TransactionIo, key: &TransactionKey) {
+        // No Timer B is queued, so the first timeout is the ringing timeout; see `on_timer`.
+        (self.state, self.interval) = (State::Proceeding, Duration::MAX);
+        io.arm(RINGING_MAX, TimerEvent::Client(key.clone(), TransactionTimer::Timeout, self.generation));
+    }
+
     /// Continues over another flow. The timeout keeps running.
     pub(super) fn resend(
         &mut self,

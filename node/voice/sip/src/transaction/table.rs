@@ -314,13 +314,34 @@ impl TransactionTable {
         flow: Flow,
         owner: ClientOwner,
     ) -> Result<(), TransactionTableFull> {
+        self.add_client(key, (request, flow, owner), |client| client.start(io, &self.intervals, key))
+    }
+
+    /// Adds the transaction of another node's ringing INVITE, without sending it.
+    pub(crate) fn restore(
+        &self,
+        io: &dyn TransactionIo,
+        key: &TransactionKey,
+        request: Request,
+        flow: Flow,
+        owner: ClientOwner,
+    ) -> Result<(), TransactionTableFull> {
+        self.add_client(key, (request, flow, owner), |client| client.resume(io, key))
+    }
+
+    fn add_client(
+        &self,
+        key: &TransactionKey,
+        (request, flow, owner): (Request, Flow, ClientOwner),
+        start: impl FnOnce(&mut ClientTx),
+    ) -> Result<(), TransactionTableFull> {
         if !self.reserve_slot() {
             return Err(TransactionTableFull);
         }
         let mut shard = self.shard(key).lock();
         shard.generation = shard.generation.wrapping_add(1);
         let mut client = ClientTx::new(request, flow, owner, shard.generation);
-        client.start(io, &self.intervals, key);
+        start(&mut client);
         // A deterministic branch can replace an earlier transaction, whose slot must be released.
         if shard.clients.insert(key.clone(), client).is_some() {
             self.live.fetch_sub(1, Ordering::Relaxed);

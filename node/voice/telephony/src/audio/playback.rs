@@ -19,6 +19,9 @@ use crate::legs::dtmf::{self, DtmfPress};
 use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
 use crate::signalling::late_answer;
 
+/// A first packet that comes later than this after a move is from a party that was on hold or muted.
+const AUDIO_GAP_MS_MAX: u64 = 10_000;
+
 const MISSING_MUSIC_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn leg_key(leg: LegId) -> LegKey {
@@ -101,10 +104,27 @@ pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
     strowger_supervisor::spawn_thread("media-events", run);
 }
 
+/// Records the interruption of a leg that was already answered when its call moved to this node.
+fn measure_audio_gap(shared: &Shared, id: LegId) {
+    let moved_at = shared.with_call(id, |_, call| {
+        let leg = call.leg(id).filter(|leg| !leg.held)?;
+        call.moved_at.filter(|moved_at| leg.answered_at.is_some_and(|answered_at| answered_at < *moved_at))
+    });
+    if let Some(moved_at) = moved_at {
+        let gap_ms = shared.cluster.clock_ms().saturating_sub(moved_at.0);
+        if gap_ms <= AUDIO_GAP_MS_MAX {
+            strowger_platform::resource_usage::record_audio_gap(moved_at, gap_ms);
+        }
+    }
+}
+
 fn handle_event(shared: &Shared, id: LegId, event: &Event) {
     match event {
         Event::PlayEnded { token, complete: true, .. } => play_ended(shared, id, *token),
-        Event::FirstPacket { .. } => on_media_received(shared, id),
+        Event::FirstPacket { .. } => {
+            measure_audio_gap(shared, id);
+            on_media_received(shared, id);
+        }
         Event::NoAudio { leg, for_ms, packets_received } => {
             debug!(%leg, for_ms, "no RTP from the remote party");
             rtp_timeout::on_rtp_stopped(shared, id, *packets_received);

@@ -1,4 +1,4 @@
-//! Reports this host's networks, backup status and free disk space to the cluster.
+//! Reports this host's networks, backup status, free disk space and degradation to the cluster.
 //!
 //! From these reports, the state machine decides which service addresses a site may use, which node holds them, and
 //! whether the cluster accepts new work.
@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_cluster::ticker;
+use strowger_cluster::{Degradation, ticker};
 use strowger_model::cluster::host::{BackupStatus, DiskStatus, HostReport};
 use strowger_model::command::Command;
 use strowger_platform::alarms::Severity;
@@ -59,10 +59,26 @@ fn update_disk_alarms(shared: &Shared, disk: DiskStatus) {
     }
 }
 
+fn update_degradation_alarm(shared: &Shared, degradation: Option<Degradation>) {
+    let Some(degradation) = degradation else {
+        return shared.alarms.clear(code::NODE_DEGRADED, "host");
+    };
+    let (severity, given_up) = match degradation.affects_calls {
+        true => (Severity::Critical, "leadership and its service addresses"),
+        false => (Severity::Warning, "leadership"),
+    };
+    let what = format!("{degradation}; the node gives up {given_up}");
+    let next = "check the host; the node resumes automatically once it has recovered";
+    shared.alarms.raise(code::NODE_DEGRADED, "host", severity, what, next);
+}
+
 pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     let (mut networks, mut backups) = (Vec::new(), BackupStatus::default());
     let mut refreshed_at: Option<Instant> = None;
+    let mut degradation = shared.cluster.degradation();
     loop {
+        let degraded = *degradation.borrow_and_update();
+        update_degradation_alarm(&shared, degraded);
         let disk = Arc::clone(&shared.disk);
         // Read the wipe index before checking the flag file. The file is created before a wipe, so this order never
         // sees the wipe without its flag.
@@ -89,6 +105,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             awaits_postgres,
             zone: zone.clone().filter(|_| shared.state.read().has_level(3)),
             pinned: pinned.unwrap_or_default(),
+            is_degraded: degraded.is_some_and(|degraded| degraded.affects_calls) && shared.state.read().has_level(4),
         };
         let incarnation = shared.cluster.incarnation();
         let (is_up, is_reported) = {
@@ -105,7 +122,10 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
         }
         let has_ample_space = shared.disk.free_bytes().is_some_and(|free| free >= AMPLE_FREE_BYTES);
         let pause = if is_reported && has_ample_space { IDLE_POLL_INTERVAL } else { POLL_INTERVAL };
-        tokio::time::sleep_until(ticker::aligned_deadline(pause)).await;
+        tokio::select! {
+            Ok(()) = degradation.changed() => {}
+            () = tokio::time::sleep_until(ticker::aligned_deadline(pause)) => {}
+        }
     }
 }
 

@@ -15,7 +15,8 @@ use strowger_platform::operator_error::code;
 use strowger_platform::systemd::{self, WatchdogCheck};
 use tracing::{debug, info, warn};
 
-use super::witness::{LastServerGrace, has_live_server, yield_leadership};
+use super::leadership::yield_leadership;
+use super::witness::{LastServerGrace, has_live_server};
 use crate::Shared;
 use crate::limits;
 
@@ -94,9 +95,7 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     strowger_supervisor::spawn("timers", &jobs, move |jobs| jobs.run_ticks(wakes.clone()));
     strowger_supervisor::spawn("state-comparison", &jobs, ClusterJobs::run_hash_comparison);
     shared.spawn("lease", enforce_lease);
-    if witness {
-        shared.spawn("witness", yield_leadership);
-    }
+    shared.spawn("leadership", move |shared| yield_leadership(shared, witness));
     shared.spawn("membership", move |shared| run_membership(shared, jobs.clone()));
 }
 

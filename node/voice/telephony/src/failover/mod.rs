@@ -10,6 +10,7 @@ pub mod checkpoint;
 pub(crate) mod host_routes;
 pub mod host_status;
 pub mod interface;
+mod leadership;
 pub mod membership;
 mod netlink;
 pub mod orphaned_legs;

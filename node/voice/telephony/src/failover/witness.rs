@@ -1,52 +1,13 @@
-//! Special behaviour of a witness, a node that votes but carries no calls. If it becomes leader, it transfers
-//! leadership to a server (a node that does carry calls). It also delays declaring the last server down.
-//!
-//! The transfer matters when only the link between two sites fails. A witness leader would still reach both and keep
-//! both up, although neither can relay SIP or replicate recordings to the other. A server leader instead declares the
-//! other site down and takes over its calls.
+//! A witness, a node that votes but carries no calls, delays declaring the last server down.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_cluster::{Liveness, ticker};
-use strowger_model::ids::NodeId;
-use tracing::info;
+use strowger_cluster::Liveness;
 
 use crate::Shared;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Delay before the transfer, so that the failover that made this node leader can finish.
-const SETTLE_TIME: Duration = Duration::from_secs(2);
-/// Minimum time between transfer attempts. Each one pauses commits, so a server that cannot become leader must not be
-/// retried constantly.
-const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// How long to delay declaring the last server down: about as long as a SIP transaction would wait for a stalled node.
 const LAST_SERVER_GRACE: Duration = Duration::from_secs(30);
-
-pub(super) async fn yield_leadership(shared: Arc<Shared>) {
-    let mut due = Instant::now() + SETTLE_TIME;
-    loop {
-        tokio::time::sleep_until(ticker::aligned_deadline(POLL_INTERVAL)).await;
-        let now = Instant::now();
-        if !shared.cluster.is_caught_up_leader() {
-            due = due.max(now + SETTLE_TIME);
-        } else if now >= due
-            && let Some(node) = successor(&shared)
-        {
-            info!(node, "witness is transferring leadership to a server");
-            due = now + RETRY_INTERVAL;
-            shared.cluster.transfer_leader(node).await;
-        }
-    }
-}
-
-fn successor(shared: &Shared) -> Option<u64> {
-    shared.cluster.successor(|node| {
-        let state = shared.state.read();
-        let row = state.nodes.get(&NodeId(node));
-        row.is_some_and(|row| row.is_serving() && !row.draining)
-    })
-}
 
 /// Delays `NodeDown` while no other server could take over. Declaring the node down would then only end its calls,
 /// which survive if it has merely stalled.

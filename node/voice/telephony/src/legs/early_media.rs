@@ -14,8 +14,8 @@ use crate::audio::playback::{leg_key, tone_zone};
 /// What an outgoing leg has signalled before its answer.
 #[derive(Debug, Default)]
 pub(super) struct EarlyMedia {
-    is_ringing: bool,
-    is_unauthorised: bool,
+    pub(super) is_ringing: bool,
+    pub(super) is_unauthorised: bool,
     /// The mode last set on the engine.
     ringback: Ringback,
 }

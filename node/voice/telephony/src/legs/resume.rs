@@ -56,7 +56,7 @@ pub(super) enum ResumeError {
     Unusable(String),
 }
 
-fn unusable_error(reason: impl std::fmt::Display) -> ResumeError {
+pub(super) fn unusable_error(reason: impl std::fmt::Display) -> ResumeError {
     ResumeError::Unusable(reason.to_string())
 }
 
@@ -102,26 +102,27 @@ type SdpPair = (Option<String>, Option<String>);
 impl NodeLegs {
     /// Implements [`Legs::resume`].
     pub(super) fn resume_leg(&self, call: &CallRow, leg: LegId, may_retry: bool) -> bool {
-        if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
-            return self.adopt_ringing(call, row, may_retry);
-        }
-        if let Some(row) = call.leg(leg).filter(|row| row.continued_epoch().is_some()) {
-            return self.continue_invite(call, row);
-        }
-        // Pre-warmed legs that fast resume did not take would still hold this leg's ports.
-        self.discard_prewarmed(call.id);
-        let resumed = self.take_fast_resumed(call, leg).unwrap_or_else(|| {
-            if self.shared.legs.with_entry(leg, |entry| !entry.ended) == Some(true) {
-                self.adopt(call, leg);
-                return Ok(());
+        // A paused process closes its SIP sockets first and its RTP ports shortly after. Give it time for both.
+        let may_retry_ports = || {
+            let since = self.shared.endpoint().and_then(|endpoint| endpoint.bound_for(call.address));
+            may_retry || since.is_some_and(|since| since < PORT_RELEASE_GRACE)
+        };
+        let resumed = match call.leg(leg) {
+            Some(row) if row.pending_invite.is_some() => self.resume_ringing(call, row, may_retry_ports()),
+            Some(row) if row.rings_from_other_call() => return self.adopt_ringing(call, row, may_retry),
+            Some(row) if row.continued_epoch().is_some() => return self.continue_invite(call, row),
+            _ => {
+                // Pre-warmed legs that fast resume did not take would still hold this leg's ports.
+                self.discard_prewarmed(call.id);
+                self.take_fast_resumed(call, leg).unwrap_or_else(|| {
+                    if self.shared.legs.with_entry(leg, |entry| !entry.ended) == Some(true) {
+                        self.adopt(call, leg);
+                        return Ok(());
+                    }
+                    self.try_resume(call, leg, may_retry_ports())
+                })
             }
-            // A paused process closes its SIP sockets first and its RTP ports shortly after. Give it
-            // time for both.
-            let endpoint = self.shared.endpoint();
-            let since = endpoint.and_then(|endpoint| endpoint.bound_for(call.address));
-            let may_retry = may_retry || since.is_some_and(|since| since < PORT_RELEASE_GRACE);
-            self.try_resume(call, leg, may_retry)
-        });
+        };
         match resumed {
             Ok(()) => true,
             Err(ResumeError::Occupied) => false,

@@ -374,6 +374,7 @@ mod tests {
     fn state_after_restart(now: TimeMs, binding: &Binding) -> State {
         let mut state = state(now, vec![binding.clone()]);
         state.nodes.insert(NodeRow {
+            handover: None,
             id: NodeId(1),
             incarnation: 2,
             address: [192, 0, 2, 1].into(),

@@ -534,6 +534,10 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         }
         return;
     }
+    // Without quorum, SW0605 explains the rejections.
+    if reply.is_err() && shared.cluster.lease_valid() {
+        shared.rejections.on_commit_failed(&shared.alarms, wall());
+    }
     match reply {
         Ok(Reply::Call { call, leg }) => {
             let token = LegToken { index: leg.index(), n: leg.n(), epoch };

@@ -1,5 +1,5 @@
 //! Raises alarms for calls that are rejected although nothing is down: a phone requires SRTP, a certificate is invalid,
-//! or a carrier calls from an unlisted address. Rejections by a carrier are passed to its trunk actor.
+//! a carrier calls from an unlisted address, or a commit is too slow. Rejections by a carrier are passed to its trunk actor.
 //!
 //! Each node reports its own observations. An alarm clears with its cause, and at the latest
 //! [`limits::REJECTION_ALARM_TTL_MS`] after the last rejected call.
@@ -37,6 +37,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The guest limit alarm shows the latest source address, but is updated at most this often.
 const GUEST_ALARM_UPDATE_MS: u64 = 30_000;
 
+/// Shorter than the other alarms, because this one has no cause that an operator could correct to clear it.
+const COMMIT_ALARM_TTL_MS: u64 = 60_000;
+
 /// Maximum concurrent per-phone alarms. A node's alarm count is limited, and other alarms matter more.
 const PHONE_ALARMS_MAX: usize = 8;
 
@@ -51,6 +54,8 @@ struct Observations {
     unverified: BTreeMap<Server, TimeMs>,
     /// Phones that require SRTP although their extension does not use it.
     phones: BTreeMap<Phone, SrtpMismatch>,
+    /// When a call was last rejected because its commit failed, and the number of such calls since the alarm was raised.
+    uncommitted: Option<(TimeMs, u64)>,
 }
 
 /// A phone that requires SRTP.
@@ -101,6 +106,16 @@ impl Rejections {
         );
         let next = "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
         alarms.warning(code::GUEST_CALL_LIMIT, "", what, next);
+    }
+
+    /// Raises the alarm for calls that this node rejects with 503 although it has quorum.
+    pub(crate) fn on_commit_failed(&self, alarms: &NodeAlarms, now: TimeMs) {
+        let mut observations = self.0.lock();
+        let count = observations.uncommitted.map_or(1, |(_, count)| count + 1);
+        observations.uncommitted = Some((now, count));
+        let what = format!("new calls were rejected because the cluster did not commit them in time ({count} so far)");
+        let next = "run `strowger doctor`, and check the nodes' disks, CPU load and network";
+        alarms.warning(code::CALLS_REJECTED, "", what, next);
     }
 
     /// Raises the alarm for a rejected server certificate, or a missing client certificate.
@@ -175,6 +190,9 @@ impl Rejections {
             }
             is_current
         });
+        if observations.uncommitted.take_if(|(at, _)| wall().distance(*at) >= COMMIT_ALARM_TTL_MS).is_some() {
+            alarms.clear(code::CALLS_REJECTED, "");
+        }
         let mut trunks = sites().flat_map(BTreeMap::values);
         let cleared = observations
             .guest

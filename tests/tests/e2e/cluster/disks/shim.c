@@ -4,6 +4,7 @@
  * store's write-ahead log (*.log files under a directory named store):
  *   eio    writes and syncs fail with EIO
  *   hang   syncs block while the file exists
+ *   slow   syncs take 1.2 s
  *   torn   the next write is cut in half, and the process is killed
  */
 #define _GNU_SOURCE
@@ -45,6 +46,8 @@ static int fault(int fd, const void *data, size_t size) {
         errno = EIO;
         return -1;
     }
+    if (!data && strncmp(mode, "slow", 4) == 0)
+        usleep(1200000);
     while (!data && strncmp(mode, "hang", 4) == 0) {
         usleep(20000);
         if (!read_fault(mode, sizeof mode))

@@ -1,9 +1,6 @@
 //! HTTP API clients that read and write registers on random nodes and record the history, for linearizability checking.
 //!
-//! Each register is stored as the pause reason of an agent who serves no queue, and every write uses a unique value. A
-//! node serves reads from its applied state, which may be stale. A reader therefore first writes a marker to its own
-//! private register, and accepts a read only if it contains that marker, which proves that the read is at least as
-//! recent as the write.
+//! Each register is stored as the pause reason of an agent who serves no queue, and every write uses a unique value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,10 +20,7 @@ use super::TIMEOUT;
 
 /// The registers that all clients write.
 const SHARED_REGISTERS: [&str; 2] = ["k001", "k002"];
-/// The number of clients, each with a private register.
 const CLIENTS: usize = 3;
-/// How long a reader waits for its marker to appear.
-const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_INTERVAL: Duration = Duration::from_millis(40);
 /// The agents who serve the queue, and how many of them sign in and out. The rest stay signed in.
 const AGENTS: u64 = 6;
@@ -96,16 +90,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn private_register(client: usize) -> String {
-    format!("k00{}", 4 + client)
-}
-
 impl Clients {
     pub fn start(cluster: &NetnsCluster, rng: &mut SeededRng) -> Self {
         let apis: Vec<Api> = cluster.numbers().map(|number| cluster.api(number)).collect();
-        for agent in SHARED_REGISTERS.iter().map(|key| (*key).to_owned()).chain((0..CLIENTS).map(private_register)) {
+        for agent in SHARED_REGISTERS {
             eventually(TIMEOUT, "a register is ready", || {
-                (write(&apis[0], &agent, "w0") == WriteOutcome::Acknowledged).then_some(())
+                (write(&apis[0], agent, "w0") == WriteOutcome::Acknowledged).then_some(())
             });
         }
         let shared = Arc::new(Shared {
@@ -144,17 +134,7 @@ impl Clients {
         let started = Instant::now();
         let node_values: Vec<[String; SHARED_REGISTERS.len()]> = cluster
             .numbers()
-            .map(|number| {
-                let api = cluster.api(number);
-                let sync_register = private_register(CLIENTS);
-                eventually(TIMEOUT, "the node serves an up-to-date read", || {
-                    let value = format!("s{number}-{}", started.elapsed().as_nanos());
-                    if write(&api, &sync_register, &value) != WriteOutcome::Acknowledged {
-                        return None;
-                    }
-                    read(&api, &sync_register, &value)
-                })
-            })
+            .map(|number| eventually(TIMEOUT, "the node serves a read", || read(&cluster.api(number))))
             .collect();
         let mut history = lock(&self.shared.history);
         let mut last_values = lock(&self.last_values);
@@ -272,21 +252,12 @@ fn write(api: &Api, agent: &str, value: &str) -> WriteOutcome {
     }
 }
 
-/// Reads the shared registers once the reader's marker is visible; `None` on timeout.
-fn read(api: &Api, agent: &str, marker: &str) -> Option<[String; SHARED_REGISTERS.len()]> {
-    poll_until(READ_TIMEOUT, || {
-        let agents = api.list("/v1/agents")?;
-        let register_value = |id: &str| -> Option<String> {
-            let row = agents.iter().find(|row: &&Value| row["id"] == id)?;
-            row["reason"].as_str().map(str::to_owned)
-        };
-        (register_value(agent)? == marker).then_some(())?;
-        let mut values = SHARED_REGISTERS.map(|_| String::new());
-        for (value, key) in values.iter_mut().zip(SHARED_REGISTERS) {
-            *value = register_value(key)?;
-        }
-        Some(values)
-    })
+fn read(api: &Api) -> Option<[String; SHARED_REGISTERS.len()]> {
+    let agents = api.list("/v1/agents")?;
+    let values = SHARED_REGISTERS
+        .iter()
+        .map(|id| Some(agents.iter().find(|row: &&Value| row["id"] == *id)?["reason"].as_str()?.to_owned()));
+    values.collect::<Option<Vec<String>>>()?.try_into().ok()
 }
 
 /// Blocks while the clients are paused, and maintains the count of paused clients. Returns false on shutdown.
@@ -362,9 +333,7 @@ fn run(client: usize, shared: &Shared, mut rng: SeededRng) {
                 let access = Access::Write(value);
                 history.operations[key].push(Operation { started, ended, access });
             }
-        } else if write(&api, &private_register(client), &value) == WriteOutcome::Acknowledged
-            && let Some(values) = read(&api, &private_register(client), &value)
-        {
+        } else if let Some(values) = read(&api) {
             let ended = Some(Instant::now());
             let mut history = lock(&shared.history);
             history.reads += 1;

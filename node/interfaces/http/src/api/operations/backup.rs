@@ -4,7 +4,6 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::BackupQuery;
-use strowger_platform::operator_error::code;
 use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;
 use strowger_service::operations::backup_stream;
@@ -12,15 +11,7 @@ use strowger_service::reader::Unscoped;
 
 pub async fn download(Unscoped(context): Unscoped, Query(contents): Query<BackupQuery>) -> Result<Response, ApiError> {
     let body = backup_stream::stream(&context, contents.recordings).await?;
-    // The audit entry cannot be written without quorum. Serve the backup anyway, since that is when it is needed most.
-    match audit_request(&context).await {
-        // The token was revoked, but this node had not applied the revocation yet.
-        Err(ApiError(error)) if error.code == code::UNAUTHORIZED => return Err(ApiError(error)),
-        Err(ApiError(error)) => {
-            tracing::warn!(%error, "backup could not be recorded in the audit log");
-        }
-        Ok(()) => {}
-    }
+    audit_request(&context).await?;
     let content_type = [(header::CONTENT_TYPE, "application/octet-stream")];
     Ok((content_type, body).into_response())
 }

@@ -2,8 +2,9 @@
 //!
 //! Nothing is buffered per subscriber: events are read from the stored rows as the subscriber consumes them. A slow
 //! subscriber is closed with code 1008. If the cursor's event is no longer retained, the subscriber gets a `resync`
-//! error and code 4000. If the cursor is ahead of this node's applied index, it is closed with code 1013: nothing is
-//! lost, and it can resume on another node. When the token is revoked or expires, the stream closes with code 4001.
+//! error and code 4000. If the cursor is ahead of this node's applied index, or the node loses quorum, it is closed with
+//! code 1013: nothing is lost, and it can resume on another node.
+//! When the token is revoked or expires, the stream closes with code 4001.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -150,7 +151,12 @@ enum StreamEnd {
 }
 
 async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, principal: Principal, coalesces: bool) {
-    let end = match context.while_available(stream(context, &mut socket, start, principal, coalesces)).await {
+    let streaming = context.while_available(stream(context, &mut socket, start, principal, coalesces));
+    let end = tokio::select! {
+        end = streaming => end,
+        () = context.until_stale() => Ok(StreamEnd::Close(CLOSE_BEHIND, "no quorum, try another node")),
+    };
+    let end = match end {
         Ok(end) => end,
         Err(error) if error.0.code == code::UNAVAILABLE => {
             StreamEnd::Close(CLOSE_BEHIND, "node is unavailable, try another node")

@@ -126,6 +126,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
     if let Some(progress) = &*context.continuous_backup.borrow() {
         crate::metrics::append_backup_lag(&mut body, progress.lag_ms());
     }
+    crate::metrics::store::append(&mut body, &cluster);
     crate::metrics::reporting::append(&mut body, &context.analytics.status());
     crate::metrics::jobs::append(&mut body, &context.state.read());
     crate::metrics::channels::append(&mut body, &context.state.read(), now);

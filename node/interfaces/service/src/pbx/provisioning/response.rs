@@ -267,6 +267,10 @@ async fn resolve_file(context: &NodeContext, method: &Method, path: &str, source
     }
     if let Some(mac) = phonebook::mac_from_path(path) {
         let RequestingPhone { site, spec, model, .. } = find_phone(context, mac, source)?;
+        // Settings are served regardless, so that a phone that reboots can still place emergency calls.
+        if context.is_stale() {
+            return Err(denied(Outcome::Failed, StatusCode::SERVICE_UNAVAILABLE, "no quorum; try again later"));
+        }
         return Ok(File {
             text: phonebook::render(&site, &spec, model.model.vendor).ok_or(NOT_FOUND)?,
             escaping: TemplateEscaping::Xml,

@@ -17,11 +17,16 @@ pub fn clock(state: &State, now: TimeMs) -> api::ClusterClock {
 }
 
 pub(crate) fn finding(state: &State) -> Option<Finding> {
-    let jump = Some(state.meta.clock.unconfirmed_ms).filter(|ms| *ms > 0)?;
-    let what = format!(
-        "cluster time is {} the last confirmed date; campaigns are on hold, and retention and scheduled reports ignore the jump",
-        clock_offset::describe_offset(jump.cast_signed())
-    );
+    let clock = &state.meta.clock;
+    let (offset_ms, consequence) = match (clock.unconfirmed_ms, clock.set_back_ms) {
+        (0, 0) => return None,
+        (0, back) => (-back.cast_signed(), "new records and business hours use the earlier date"),
+        (ahead, _) => {
+            (ahead.cast_signed(), "campaigns are on hold, and retention and scheduled reports ignore the jump")
+        }
+    };
+    let what =
+        format!("cluster time is {} the last confirmed date; {consequence}", clock_offset::describe_offset(offset_ms));
     let next = "check `strowger clock show`; correct the clocks, or run `strowger clock confirm` with today's date";
     Some(Finding::new(code::DATE_UNCONFIRMED, "cluster", what, next))
 }

@@ -116,6 +116,7 @@ pub fn nodes(
                 }
                 .to_owned(),
                 detail: None,
+                drained: Some(is_drained(state, members, id)),
                 scrubbed_at: peer.and_then(|status| status.scrubbed_at).map(Into::into),
                 term: peer.map(|status| status.term),
                 applied: peer.map(|status| status.applied),
@@ -137,6 +138,20 @@ pub fn nodes(
             }
         })
         .collect()
+}
+
+fn is_drained(state: &State, members: &[Member], id: NodeId) -> bool {
+    let is_successor = |member: &Member| {
+        let row = state.nodes.get(&NodeId(member.node));
+        member.role == Role::Voter && row.is_some_and(|row| row.is_serving() && !row.draining)
+    };
+    // Below level 4, the leader may run a release that keeps its leadership during a drain.
+    let will_yield = state.has_level(4)
+        && members.iter().any(|member| member.node == id.0 && member.leader)
+        && members.iter().any(is_successor);
+    state.nodes.get(&id).is_some_and(|row| row.draining && row.handover.is_none())
+        && state.calls_of(id).next().is_none()
+        && !will_yield
 }
 
 fn host(address: &str) -> String {
@@ -225,6 +240,7 @@ mod tests {
         let mut state = State::default();
         for number in 1..=3 {
             let row = strowger_model::cluster::address::NodeRow {
+                handover: None,
                 id: NodeId(number),
                 incarnation: 1,
                 address: [192, 0, 2, 1].into(),

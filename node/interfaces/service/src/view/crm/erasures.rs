@@ -208,6 +208,7 @@ mod tests {
         let backups = vec![backup(1, 0), backup(2, 14), backup(DAY_MS, 14)];
         for (number, wiped, retained) in [(1, 7, backups), (2, 0, Vec::new())] {
             state.nodes.insert(NodeRow {
+                handover: None,
                 id: NodeId(number),
                 incarnation: 1,
                 address: [192, 0, 2, 1].into(),

@@ -65,6 +65,7 @@ mod tests {
         let mut state = State::default();
         for (number, backups) in (1..).zip(backups) {
             state.nodes.insert(NodeRow {
+                handover: None,
                 id: NodeId(number),
                 incarnation: 1,
                 address: [192, 0, 2, 1].into(),

@@ -30,10 +30,17 @@ use crate::api::pages;
 use crate::limits;
 
 /// The routes, none of which needs a token.
-pub(crate) fn routes() -> Router<ApiState> {
+/// The page and the widget, which load without quorum too.
+pub(crate) fn static_routes() -> Router<ApiState> {
     Router::new()
         .route("/chat", get(page))
         .route("/chat/widget.js", get(widget))
+        .layer(middleware::map_response(error::rejection_to_json))
+        .layer(middleware::map_response(cross_origin))
+}
+
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
         .route("/chat/socket", get(connect))
         .route("/chat/attachment", post(attachment))
         .layer(DefaultBodyLimit::max(limits::CHAT_FRAME_BYTES))
