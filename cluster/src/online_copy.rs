@@ -94,23 +94,32 @@ impl CopiedRows {
     }
 }
 
-pub struct RowsFile(SnapshotWriter);
+/// Encrypts each chunk of a [`RowsFile`], in order.
+pub type Seal = Box<dyn FnMut(&[u8]) -> Vec<u8> + Send>;
+
+pub struct RowsFile {
+    writer: SnapshotWriter,
+    seal: Option<Seal>,
+}
 
 impl RowsFile {
-    /// Creates a file at `path`, which must not exist.
-    pub fn create(path: &Path) -> io::Result<Self> {
+    /// Creates a file at `path`, which must not exist. With a `seal`, only [`Self::encoded_chunks`] can read it.
+    pub fn create(path: &Path, seal: Option<Seal>) -> io::Result<Self> {
         let file = File::create_new(path)?;
-        Ok(Self(SnapshotWriter::from_file(path.to_owned(), file)))
+        Ok(Self { writer: SnapshotWriter::from_file(path.to_owned(), file), seal })
     }
 
     /// Adds rows in their encoded form.
     pub fn add(&mut self, encoded: &[u8]) -> io::Result<()> {
-        self.0.add(encoded)
+        match &mut self.seal {
+            Some(seal) => self.writer.add(&seal(encoded)),
+            None => self.writer.add(encoded),
+        }
     }
 
     /// Finishes and syncs the file.
     pub fn finish(self) -> io::Result<()> {
-        self.0.finish().map(drop)
+        self.writer.finish().map(drop)
     }
 
     /// Calls `visit` for every state machine row in the file at `path`, ordered by column family and key. Skips tables
@@ -167,10 +176,10 @@ pub struct RowsWriter {
 }
 
 impl RowsWriter {
-    /// Creates a file at `path`, which must not exist.
-    pub fn create(path: &Path) -> io::Result<Self> {
+    /// See [`RowsFile::create`].
+    pub fn create(path: &Path, seal: Option<Seal>) -> io::Result<Self> {
         Ok(Self {
-            file: RowsFile::create(path)?,
+            file: RowsFile::create(path, seal)?,
             pending: Family::REPLICATED.map(|family| Chunk { family, rows: Vec::new() }),
             pending_bytes: 0,
         })

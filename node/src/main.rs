@@ -10,7 +10,7 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::operator_error::{Exit, OperatorError, code};
 use strowger_platform::{logging, systemd};
 use strowger_tools::backup::migrate::{self, MigrateOptions};
-use strowger_tools::backup::{BackupOptions, RestoreOptions};
+use strowger_tools::backup::{BackupOptions, PreflightOptions, RestoreOptions};
 use strowger_tools::demo::{self, DemoOptions};
 use strowger_tools::doctor;
 use strowger_tools::setup::{self, MoveOptions, SetupOptions};
@@ -72,6 +72,8 @@ enum Subcommands {
     Backup(BackupOptions),
     /// Restore a backup, or a point in time, into a new cluster
     Restore(RestoreOptions),
+    /// Check that this version reproduces the site's backup, before upgrading any node
+    Preflight(PreflightOptions),
     /// Convert a data directory or backup from the older postcard format
     Migrate(MigrateOptions),
     /// Replace this node's damaged or diverged store with a copy from its peers
@@ -121,6 +123,7 @@ fn main() -> ExitCode {
         }
         Subcommands::Backup(options) => strowger_tools::backup::backup(&options),
         Subcommands::Restore(options) => strowger_tools::backup::restore(&options),
+        Subcommands::Preflight(options) => strowger_tools::backup::preflight(&options),
         Subcommands::Migrate(options) => migrate::migrate(&options),
         Subcommands::Repair { config } => repair::run(&config, daemon::cluster_config),
         Subcommands::Recover { config, force } => recover::run(&config, force),

@@ -36,7 +36,7 @@ pub struct BootstrapSource<'a> {
     pub identity: &'a Identity,
     /// The path of a [`crate::online_copy::RowsFile`].
     pub rows: &'a Path,
-    /// The log position in the source cluster at which the copy was taken.
+    /// The position after which the new log starts: that of the copy, or a higher one.
     pub position: CopyPosition,
     /// Additional rows, which override rows with the same key in the file.
     pub added: &'a [(Table, Row)],

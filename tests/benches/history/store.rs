@@ -82,7 +82,7 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     drop(log);
     // The rows are in place, so restoring an empty file adds only the Raft state and the identity.
     let rows = data.join("rows");
-    RowsWriter::create(&rows).and_then(RowsWriter::finish).expect("writable");
+    RowsWriter::create(&rows, None).and_then(RowsWriter::finish).expect("writable");
     let identity = identity::new("history", 1, ([127, 0, 0, 1], 7400).into()).expect("valid");
     let first = [encode_command(&Command::Restored)];
     let source = BootstrapSource { identity: &identity, rows: &rows, position, added: &[], initial_commands: &first };

@@ -26,7 +26,7 @@ use strowger_model::statistics::statement::StatementRow;
 use strowger_model::targets::TargetRow;
 use strowger_model::targets::canary::CanaryRow;
 
-use super::{Age, Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use super::{Age, Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 
 register! {
     AGENT<AgentRow, TenantKey<AgentId>> in agents,
@@ -63,6 +63,7 @@ pub const AGENT: Declaration<AgentRow, TenantKey<AgentId>> = Declaration {
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_agent(row))),
     parent: None,
     retention: Retention::Until("the next call, acknowledgement or sign-out"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const AGENT_SPAN: Declaration<AgentSpanRow> = Declaration {
@@ -74,6 +75,7 @@ pub const AGENT_SPAN: Declaration<AgentSpanRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| age.since(Some(&row.tenant), Some(row.id), row.to)),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SHIFT: Declaration<ShiftRow> = Declaration {
@@ -87,6 +89,7 @@ pub const SHIFT: Declaration<ShiftRow> = Declaration {
     retention: Retention::Swept(Period::Records, |age, row| {
         Age::expired_if(u64::from(row.day) < ShiftRow::first_retained_day(age.cutoff()))
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const QUEUE: Declaration<()> = Declaration::system(Table::Queue, 1, Key::Raw(|_, _| Some(())));
@@ -103,6 +106,7 @@ pub const CALLBACK: Declaration<CallbackRow, CallId> = Declaration {
     ),
     parent: None,
     retention: Retention::Until("reached, given up or cancelled"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ABANDONED_CALLER: Declaration<AbandonedCallerRow, CallId> = Declaration {
@@ -119,6 +123,7 @@ pub const ABANDONED_CALLER: Declaration<AbandonedCallerRow, CallId> = Declaratio
     retention: Retention::Swept(Period::Fixed(limits::ABANDONED_RETENTION_MS), |age, row| {
         age.since(None, None, row.last_at).unordered()
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SAVED_POSITION: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
@@ -133,6 +138,7 @@ pub const SAVED_POSITION: Declaration<SavedPositionRow, SavedPositionKey> = Decl
     ),
     parent: None,
     retention: Retention::Until("`redial_s` has passed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const LAST_CONTACT: Declaration<LastContactRow> = Declaration {
@@ -146,6 +152,7 @@ pub const LAST_CONTACT: Declaration<LastContactRow> = Declaration {
     retention: Retention::AppendOnly(Period::Fixed(limits::FCR_WINDOW_MS), |age, _| {
         Age::expired_if(age.key < contact_period(age.cutoff()).as_slice())
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const OUTAGE: Declaration<OutageRow, String> =
@@ -166,6 +173,7 @@ pub const FAQ: Declaration<FaqRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::FAQ_RETENTION_MS)),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declaration {
@@ -177,6 +185,7 @@ pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declarat
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_campaign(row))),
     parent: None,
     retention: Retention::Until("replaced"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const LEAD_LIST: Declaration<LeadList, ListKey> = Declaration {
@@ -188,6 +197,7 @@ pub const LEAD_LIST: Declaration<LeadList, ListKey> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("deleted, or past the retention of their last lead"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TASK: Declaration<Task> = Declaration {
@@ -199,6 +209,7 @@ pub const TASK: Declaration<Task> = Declaration {
     subject: Subject::Own(task_identity, Erasure::Custom(|person, ctx, value| person.scan_task(ctx, value))),
     parent: Some(|ctx, row| Some(ctx.customer(row.customer.as_ref()?))),
     retention: Retention::Rule(Period::Tasks),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TASK_INDEX: Declaration<bool> = Declaration {
@@ -216,6 +227,7 @@ pub const TASK_INDEX: Declaration<bool> = Declaration {
     retention: Retention::Cascade(&[(Table::Task, |rows, key| {
         TASK.read(rows, key).map_or_else(Vec::new, |task| keys::index_rows(&task))
     })]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const OPT_OUT: Declaration<OptOut> = Declaration {
@@ -227,6 +239,7 @@ pub const OPT_OUT: Declaration<OptOut> = Declaration {
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]), Erasure::Keep),
     parent: None,
     retention: Retention::Until("`strowger dnc remove`"),
+    on_restore: OnRestore::KeepAdded,
 };
 
 pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
@@ -238,6 +251,7 @@ pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
@@ -251,6 +265,7 @@ pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
     retention: Retention::AppendOnly(Period::Fixed(limits::ATTEMPT_WINDOW_MS), |age, _| {
         Age::expired_if(age.key < week_prefix(age.cutoff()).as_slice())
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const STATS: Declaration<StatsRow, TenantKey<counters::Subject>> = Declaration {
@@ -262,6 +277,7 @@ pub const STATS: Declaration<StatsRow, TenantKey<counters::Subject>> = Declarati
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const INTERVAL: Declaration<StatsCounters> = Declaration {
@@ -273,6 +289,7 @@ pub const INTERVAL: Declaration<StatsCounters> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const INTERVAL_OUTCOME: Declaration<OutcomeCounters> = Declaration {
@@ -284,6 +301,7 @@ pub const INTERVAL_OUTCOME: Declaration<OutcomeCounters> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const STATEMENT: Declaration<StatementRow> = Declaration {
@@ -295,6 +313,7 @@ pub const STATEMENT: Declaration<StatementRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {

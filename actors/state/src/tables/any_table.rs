@@ -6,7 +6,7 @@ use strowger_model::encoding::{decode, decode_row, encode_row};
 use strowger_model::ids::ClientName;
 use strowger_model::ports::{RowsRead, Table};
 
-use super::{Age, Client, Context, Declaration, Erasure, Expiry, Key, Period, Retention, RowRef, Subject};
+use super::{Age, Client, Context, Declaration, Erasure, Expiry, Key, OnRestore, Period, Retention, RowRef, Subject};
 use crate::State;
 use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::table::RowKey;
@@ -30,6 +30,7 @@ pub trait AnyTable: Sync {
     fn table(&self) -> Table;
     fn personal_data(&self) -> PersonalData;
     fn has_client(&self) -> bool;
+    fn on_restore(&self) -> OnRestore;
     /// The retention period; `None` unless rows expire by their own age.
     fn period(&self) -> Option<Period>;
     fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
@@ -136,6 +137,10 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
 
     fn has_client(&self) -> bool {
         !matches!(self.client, Client::None)
+    }
+
+    fn on_restore(&self) -> OnRestore {
+        self.on_restore
     }
 
     fn period(&self) -> Option<Period> {

@@ -17,7 +17,7 @@ use strowger_model::security::spending::BillRow;
 use strowger_model::training::TrainingRow;
 use strowger_model::transcript::TranscriptRow;
 
-use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use super::{Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 
 register! {
     CALL<CallRow, CallId> in calls,
@@ -49,6 +49,7 @@ pub const CALL: Declaration<CallRow, CallId> = Declaration {
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("the call ends"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ORPHANED_LEG: Declaration<OrphanedLegRow, LegId> = Declaration {
@@ -60,6 +61,7 @@ pub const ORPHANED_LEG: Declaration<OrphanedLegRow, LegId> = Declaration {
     subject: Subject::Derived,
     parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("the call ends"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const BILL: Declaration<BillRow, LegId> = Declaration {
@@ -71,6 +73,7 @@ pub const BILL: Declaration<BillRow, LegId> = Declaration {
     subject: Subject::Derived,
     parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("the call ends"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CDR: Declaration<CdrRow> = Declaration {
@@ -87,6 +90,7 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(Some(&row.tenant), Some(row.id.0), row.ended_at)
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CDR_BY_CALL: Declaration<[u8; 8]> = Declaration {
@@ -98,6 +102,7 @@ pub const CDR_BY_CALL: Declaration<[u8; 8]> = Declaration {
     subject: Subject::Derived,
     parent: Some(|_, key| Some((Table::Cdr, key.to_vec()))),
     retention: Retention::Cascade(&[(Table::Cdr, |rows, key| Vec::from_iter(call_key(rows, key)))]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const EXPLANATION: Declaration<RoutingExplanation> = Declaration {
@@ -116,6 +121,7 @@ pub const EXPLANATION: Declaration<RoutingExplanation> = Declaration {
         (Table::Cdr, |rows, key| call_key(rows, key).map_or_else(Vec::new, |call| explanations(rows, &call))),
         (Table::Conversation, explanations),
     ]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const RECORDING: Declaration<RecordingRow> = Declaration {
@@ -130,6 +136,7 @@ pub const RECORDING: Declaration<RecordingRow> = Declaration {
         // Voicemail expires with its mailbox row.
         age.since(Some(&row.tenant), Some(row.id.0), row.started_at).unless(row.is_held || row.is_message)
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
@@ -143,6 +150,7 @@ pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
     retention: Retention::Cascade(&[(Table::Recording, |rows, key| {
         Vec::from_iter(rows.get(Table::Transcript, key).map(|_| key.to_vec()))
     })]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TRANSCRIPT_QUEUE: Declaration<()> = Declaration::index(
@@ -176,6 +184,7 @@ pub const REVIEW: Declaration<ReviewRow> = Declaration {
         (Table::Recording, |rows, key| reviews(rows, key, |id| Contact::Training(RecordingId(id)))),
         (Table::Conversation, |rows, key| reviews(rows, key, |id| Contact::Conversation(InteractionId(id)))),
     ]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const REVIEW_INDEX: Declaration<()> = Declaration::index(
@@ -196,6 +205,7 @@ pub const QUALITY_SCORE: Declaration<ScoreRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SAMPLING_QUOTA: Declaration<SamplingQuotaRow> = Declaration::system(Table::SamplingQuota, 2, Key::External);
@@ -209,6 +219,7 @@ pub const TRAINING: Declaration<TrainingRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Swept(Period::Records, |age, row| age.since_level_3(Some(row.call.0), row.started_at)),
+    on_restore: OnRestore::Rewind,
 };
 
 fn cdr_identity(row: &CdrRow) -> SubjectIdentity {

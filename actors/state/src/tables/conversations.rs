@@ -12,7 +12,7 @@ use strowger_model::ids::{AccountId, InteractionId, TenantKey};
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::Table;
 
-use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use super::{Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 
 register! {
     CONVERSATION<ConversationRow, InteractionId> in conversations,
@@ -37,6 +37,7 @@ pub const CONVERSATION: Declaration<ConversationRow, InteractionId> = Declaratio
     subject: Subject::Own(identity, Erasure::Delete),
     parent: None,
     retention: Retention::Until("closed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CLOSED_CONVERSATION: Declaration<ConversationRow> = Declaration {
@@ -48,6 +49,7 @@ pub const CLOSED_CONVERSATION: Declaration<ConversationRow> = Declaration {
     subject: Subject::Own(identity, Erasure::Delete),
     parent: None,
     retention: Retention::Rule(Period::Records),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
@@ -59,6 +61,7 @@ pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
     subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_message(ctx, value))),
     parent: Some(|ctx, row| Some(ctx.conversation(row.id.conversation))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
@@ -70,6 +73,7 @@ pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
     subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_draft(value))),
     parent: Some(|ctx, _| Some(ctx.conversation(InteractionId(ctx.trailing_id()?)))),
     retention: Retention::Cascade(&[(Table::Conversation, |_, key| vec![key.to_vec()])]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CONVERSATION_INDEX: Declaration<Option<MessageId>> = Declaration {
@@ -81,6 +85,7 @@ pub const CONVERSATION_INDEX: Declaration<Option<MessageId>> = Declaration {
     subject: Subject::Derived,
     parent: Some(|ctx, message| Some(ctx.conversation(message.as_ref()?.conversation))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ATTACHMENT: Declaration<AttachmentRow> = Declaration {
@@ -92,6 +97,7 @@ pub const ATTACHMENT: Declaration<AttachmentRow> = Declaration {
     subject: Subject::Inherited(Erasure::WithParent),
     parent: Some(|ctx, row| Some(ctx.conversation(row.conversation?))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ATTACHMENT_CHUNK: Declaration<()> = Declaration {
@@ -103,6 +109,7 @@ pub const ATTACHMENT_CHUNK: Declaration<()> = Declaration {
     subject: Subject::Derived,
     parent: Some(|ctx, _| Some((Table::Attachment, ctx.key.get(..8)?.to_vec()))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SMS_PARTS: Declaration<SmsPartsRow, u64> = Declaration {
@@ -117,6 +124,7 @@ pub const SMS_PARTS: Declaration<SmsPartsRow, u64> = Declaration {
     ),
     parent: None,
     retention: Retention::Until("the reassembly timeout"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ACCOUNT: Declaration<AccountRow, TenantKey<AccountId>> = Declaration {
@@ -128,6 +136,7 @@ pub const ACCOUNT: Declaration<AccountRow, TenantKey<AccountId>> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const FAX_MAIL: Declaration<FaxMailRow, u64> = Declaration {
@@ -139,6 +148,7 @@ pub const FAX_MAIL: Declaration<FaxMailRow, u64> = Declaration {
     subject: Subject::None,
     parent: Some(|ctx, row| Some(ctx.conversation(row.id))),
     retention: Retention::Until("sent"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
@@ -153,6 +163,7 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
         let last = log.requests.last().map(|(at, _)| *at);
         age.since_level_3(None, last.unwrap_or_default()).unordered()
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {

@@ -15,7 +15,7 @@ use strowger_model::ids::{CaseId, ErasureId, KindName, TenantKey};
 use strowger_model::limits;
 use strowger_model::ports::Table;
 
-use super::{Age, Client, Context, Declaration, Erasure, Key, Period, Retention, RowRef, Subject};
+use super::{Age, Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, RowRef, Subject};
 
 register! {
     CUSTOMER,
@@ -47,6 +47,7 @@ pub const CUSTOMER: Declaration<Customer> = Declaration {
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, Some(&row.profile.id)), Erasure::Redact),
     parent: None,
     retention: Retention::Until("`strowger customer remove`"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CUSTOMER_BY_NUMBER: Declaration<()> =
@@ -73,6 +74,7 @@ pub const MERGED: Declaration<Option<MergedRow>> = Declaration {
     subject: Subject::Derived,
     parent: Some(|ctx, row| Some(ctx.customer(&row.as_ref()?.into))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const INTERACTION: Declaration<Interaction> = Declaration {
@@ -84,6 +86,7 @@ pub const INTERACTION: Declaration<Interaction> = Declaration {
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, Some(&row.customer)), Erasure::Redact),
     parent: Some(|ctx, row| Some(ctx.customer(&row.customer))),
     retention: Retention::WithParent,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const RECORD: Declaration<Record> = Declaration {
@@ -95,6 +98,7 @@ pub const RECORD: Declaration<Record> = Declaration {
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()), Erasure::Redact),
     parent: Some(|ctx, row| Some(ctx.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const RECORD_BY_CUSTOMER: Declaration<()> =
@@ -115,6 +119,7 @@ pub const CASE: Declaration<Case> = Declaration {
     ),
     parent: Some(|ctx, row| Some(ctx.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const CASE_INDEX: Declaration<()> = Declaration::index(Table::CaseIndex, 1, Retention::WithParent, |ctx, _| {
@@ -133,6 +138,7 @@ pub const HISTORY: Declaration<Version> = Declaration {
     subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_version(value))),
     parent: Some(version_parent),
     retention: Retention::Rule(VERSIONS),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
@@ -160,6 +166,7 @@ pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
     subject: Subject::Mentioned(Erasure::Custom(|person, ctx, value| person.scan_import(ctx, value))),
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::IMPORT_UNDO_MS)),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SEGMENTATION: Declaration<()> = Declaration {
@@ -175,6 +182,7 @@ pub const SEGMENTATION: Declaration<()> = Declaration {
     subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_segmentation(value))),
     parent: None,
     retention: Retention::Until("replaced"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const WRITE_BACK: Declaration<WriteBack> = Declaration {
@@ -186,6 +194,7 @@ pub const WRITE_BACK: Declaration<WriteBack> = Declaration {
     subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_write_back(ctx, value))),
     parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("delivered, or the CDR is deleted"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ERASURE: Declaration<ErasureRow, ErasureId> = Declaration {
@@ -197,6 +206,7 @@ pub const ERASURE: Declaration<ErasureRow, ErasureId> = Declaration {
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("every node has purged its disk"),
+    on_restore: OnRestore::Reapply,
 };
 
 pub const ERASURE_RECEIPT: Declaration<ErasureRow> = Declaration {
@@ -208,6 +218,7 @@ pub const ERASURE_RECEIPT: Declaration<ErasureRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Reapply,
 };
 
 /// The retention period of history versions, which expire through the `HistoryByAge` index.

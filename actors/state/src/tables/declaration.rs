@@ -37,6 +37,20 @@ pub struct Declaration<R, K = Vec<u8>> {
     /// The parent of a row.
     pub parent: Option<Accessor<R, RowRef>>,
     pub retention: Retention<R>,
+    pub on_restore: OnRestore,
+}
+
+/// What a restore does with the changes that were committed after the restored state, on any timeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnRestore {
+    /// They are undone.
+    Rewind,
+    /// Rows that were added stay.
+    KeepAdded,
+    /// Credentials that were removed or replaced stay invalid.
+    KeepRevoked,
+    /// The erasures and deletions that the rows record are applied again.
+    Reapply,
 }
 
 /// How a table's rows are stored.
@@ -132,6 +146,7 @@ impl<R, K> Declaration<R, K> {
             subject: Subject::None,
             parent: None,
             retention: Retention::Until("replaced or no longer needed"),
+            on_restore: OnRestore::Rewind,
         }
     }
 
@@ -171,6 +186,7 @@ impl Declaration<()> {
             subject: Subject::Derived,
             parent: Some(parent),
             retention,
+            on_restore: OnRestore::Rewind,
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The declaration of every table: its key, feature level, client, data subject, parent and retention.
+//! The declaration of every table: its key, feature level, client, data subject, parent, retention and fate in a restore.
 //!
-//! Erasure, the data access export, expiry, cascading deletes and the retention page of the docs are all derived from
+//! Erasure, the data access export, expiry, cascading deletes, restores and the retention page of the docs are all derived from
 //! these declarations. Use a typed constant such as [`calls::CDR`] for a known table, and [`all`] or [`declaration()`]
 //! for any table.
 
@@ -47,7 +47,7 @@ use serde::de::DeserializeOwned;
 use strowger_model::ports::Table;
 
 pub use self::any_table::{AnyTable, PersonalData};
-pub use self::declaration::{Client, Context, Declaration, Erasure, Key, RowRef, Subject};
+pub use self::declaration::{Client, Context, Declaration, Erasure, Key, OnRestore, RowRef, Subject};
 pub use self::retention::{Age, Cascade, Expiry, Period, Retention};
 use crate::table::RowKey;
 

@@ -27,7 +27,7 @@ use strowger_model::security::ban::{BanKey, BanRow};
 use strowger_model::security::user::UserRow;
 use strowger_model::site::row::SiteRow;
 
-use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use super::{Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 use crate::divergence::CompareRow;
 use crate::store::decode_deadline_key;
 
@@ -88,6 +88,7 @@ pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
     })),
     parent: None,
     retention: Retention::Until("cleared"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> =
@@ -105,6 +106,7 @@ pub const SITE: Declaration<SiteRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+    on_restore: OnRestore::Rewind,
 };
 
 pub const REMOVED: Declaration<RemovedRow, u64> = Declaration {
@@ -118,6 +120,7 @@ pub const REMOVED: Declaration<RemovedRow, u64> = Declaration {
     retention: Retention::Swept(Period::Fixed(limits::REMOVED_RETENTION_MS), |age, row| {
         age.since(None, None, row.removal.at)
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TIMER: Declaration<Deadline> = Declaration {
@@ -129,6 +132,7 @@ pub const TIMER: Declaration<Deadline> = Declaration {
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("due"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const REPLY: Declaration<()> = Declaration {
@@ -140,6 +144,7 @@ pub const REPLY: Declaration<()> = Declaration {
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("replaced"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
@@ -153,6 +158,7 @@ pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
     retention: Retention::AppendOnly(Period::Fixed(limits::IDEMPOTENCY_MS), |age, row| {
         age.since(None, Some(row.id), row.at)
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const IDEMPOTENCY_INDEX: Declaration<[u8; 8]> = Declaration {
@@ -164,6 +170,7 @@ pub const IDEMPOTENCY_INDEX: Declaration<[u8; 8]> = Declaration {
     subject: Subject::None,
     parent: Some(|_, id| Some((Table::Idempotency, id.to_vec()))),
     retention: Retention::Cascade(&[(Table::Idempotency, live_index_entries)]),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const EVENT: Declaration<EventRow> = Declaration {
@@ -178,6 +185,7 @@ pub const EVENT: Declaration<EventRow> = Declaration {
         let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
         age.since(None, id, row.at)
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const AUDIT: Declaration<AuditRow> = Declaration {
@@ -191,6 +199,7 @@ pub const AUDIT: Declaration<AuditRow> = Declaration {
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(None, age.key.first_chunk().copied().map(u64::from_be_bytes), row.at)
     }),
+    on_restore: OnRestore::Reapply,
 };
 
 pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
@@ -205,6 +214,7 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
     parent: None,
     retention: Retention::Swept(Period::Records, |age, row| age.since(Some(&row.tenant), None, row.at)),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const JOB: Declaration<JobRow> = Declaration {
@@ -216,6 +226,7 @@ pub const JOB: Declaration<JobRow> = Declaration {
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_job(row))),
     parent: None,
     retention: Retention::Rule(Period::Records),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const JOB_QUEUE: Declaration<JobQueueRow, QueueId> =
@@ -230,6 +241,7 @@ pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("replaced"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TOKEN: Declaration<TokenRow, TokenId> = Declaration {
@@ -241,6 +253,7 @@ pub const TOKEN: Declaration<TokenRow, TokenId> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("they expire or are revoked"),
+    on_restore: OnRestore::KeepRevoked,
 };
 
 pub const USER: Declaration<UserRow, String> = Declaration {
@@ -252,6 +265,7 @@ pub const USER: Declaration<UserRow, String> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("removed"),
+    on_restore: OnRestore::KeepRevoked,
 };
 
 pub const SECRET: Declaration<()> = Declaration {
@@ -263,6 +277,7 @@ pub const SECRET: Declaration<()> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("their extension, phone, trunk, account or token is removed"),
+    on_restore: OnRestore::KeepRevoked,
 };
 
 pub const BAN: Declaration<BanRow, BanKey> = Declaration {
@@ -274,6 +289,7 @@ pub const BAN: Declaration<BanRow, BanKey> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the ban ends"),
+    on_restore: OnRestore::Rewind,
 };
 
 fn job_client(ctx: &Context<'_>, row: &JobRow) -> Option<ClientName> {

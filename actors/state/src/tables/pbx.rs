@@ -17,7 +17,7 @@ use strowger_model::trunk::TrunkRow;
 use strowger_model::voicemail::mailbox::{VoicemailKey, VoicemailRow};
 use strowger_model::voicemail::pin::VoicemailPinRow;
 
-use super::{Age, Client, Declaration, Erasure, Key, Period, Retention, Subject};
+use super::{Age, Client, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 
 register! {
     REGISTRATION<RegistrationRow, TenantKey<Extension>> in registrations,
@@ -44,6 +44,7 @@ pub const REGISTRATION: Declaration<RegistrationRow, TenantKey<Extension>> = Dec
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("they expire"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const SUBSCRIPTION: Declaration<SubscriptionRow, SubscriptionKey> = Declaration {
@@ -55,6 +56,7 @@ pub const SUBSCRIPTION: Declaration<SubscriptionRow, SubscriptionKey> = Declarat
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("they expire"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const FORWARDING: Declaration<ForwardingRow, TenantKey<Extension>> = Declaration {
@@ -66,6 +68,7 @@ pub const FORWARDING: Declaration<ForwardingRow, TenantKey<Extension>> = Declara
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the extension is removed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const USAGE: Declaration<UsageRow, TenantKey<Extension>> = Declaration {
@@ -77,6 +80,7 @@ pub const USAGE: Declaration<UsageRow, TenantKey<Extension>> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the extension is removed"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
@@ -88,6 +92,7 @@ pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("removed"),
+    on_restore: OnRestore::KeepRevoked,
 };
 
 pub const VOICEMAIL: Declaration<VoicemailRow, VoicemailKey> = Declaration {
@@ -112,6 +117,7 @@ pub const VOICEMAIL: Declaration<VoicemailRow, VoicemailKey> = Declaration {
         };
         age.since(Some(&row.tenant), id, at).unordered()
     }),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const VOICEMAIL_PIN: Declaration<VoicemailPinRow, TenantKey<Extension>> = Declaration {
@@ -123,6 +129,7 @@ pub const VOICEMAIL_PIN: Declaration<VoicemailPinRow, TenantKey<Extension>> = De
     subject: Subject::None,
     parent: None,
     retention: Retention::Until("the PIN is reset or the box is removed"),
+    on_restore: OnRestore::KeepRevoked,
 };
 
 pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {
@@ -134,6 +141,7 @@ pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {
     subject: Subject::Own(|_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.pattern]), Erasure::Keep),
     parent: None,
     retention: Retention::Until("`strowger blocklist remove`"),
+    on_restore: OnRestore::KeepAdded,
 };
 
 pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
@@ -145,6 +153,7 @@ pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_spending(row))),
     parent: None,
     retention: Retention::Until("replaced"),
+    on_restore: OnRestore::Rewind,
 };
 
 pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> =

@@ -129,7 +129,7 @@ impl Transport for Webhook {
         }
         let body = json!({
             "type": "message",
-            "id": message.id.to_string(),
+            "id": message.external_id(),
             "account": session.name,
             "interaction": row.id.to_string(),
             "to": row.party.address,
@@ -138,7 +138,7 @@ impl Transport for Webhook {
             "attachments": attachments,
         });
         // A dot separates the signed fields, so `webhook-id` must not contain one.
-        let id = message.id.to_string();
+        let id = message.external_id();
         match self.post(session, id.replace('.', "_"), body).await {
             Ok(()) => Ok(vec![id]),
             Err(failure) if failure.scope == Scope::Permanent => {

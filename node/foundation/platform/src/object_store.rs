@@ -105,6 +105,18 @@ impl Backend {
         }
     }
 
+    /// The top-level directories whose names start with `prefix`.
+    pub fn directories(&self, prefix: &str) -> io::Result<Vec<String>> {
+        match self {
+            Self::Directory(root) => {
+                let mut names = self.list("")?;
+                names.retain(|name| name.starts_with(prefix) && root.join(name).is_dir());
+                Ok(names)
+            }
+            Self::S3(s3) => s3.directories(prefix),
+        }
+    }
+
     /// Deletes an object with all its versions, if it exists. See [`LOCKED`] and [`HIDDEN`].
     pub fn delete(&self, name: &str) -> io::Result<()> {
         match self {

@@ -214,11 +214,6 @@ impl Vault {
         self.exported_key.clone()
     }
 
-    /// Re-encrypts a secret that was sealed under `old`; `None` if it cannot be opened.
-    pub fn reseal(&self, old: &SealKey, tenant: &TenantId, extension: &Extension, sealed: &[u8]) -> Option<Vec<u8>> {
-        self.reseal_as(old, &secret_key(tenant, extension), sealed)
-    }
-
     /// Re-encrypts the secret named `from` for the name `to`; `None` if it cannot be opened.
     pub fn rename(&self, tenant: &TenantId, (from, to): (&Extension, &Extension), sealed: &[u8]) -> Option<Vec<u8>> {
         let plain = self.open_named(tenant, from, sealed)?;
@@ -606,18 +601,13 @@ mod tests {
     }
 
     #[test]
-    fn reseal_requires_original_cluster_key() {
+    fn exported_key_opens_only_its_cluster_secrets() {
         let (tenant, extension) = (TenantId::from("t"), Extension::from("1001"));
         let sealed = vault(1).seal_credentials(&tenant, &extension, "r", "p");
         let key = SealKey::parse(&vault(1).export_key()).expect("a key");
-        let resealed = vault(2).reseal(&key, &tenant, &extension, &sealed);
-        let resealed = resealed.expect("opened");
-        let opened = vault(2).open_credentials(&tenant, &extension, &resealed);
-        assert!(opened == Some(Credentials::from_password("1001", "r", "p")));
         let wrong = SealKey::parse(&vault(3).export_key()).expect("a key");
         let name = secret_key(&tenant, &extension);
         assert!(key.opens_secret(&name, &sealed) && !wrong.opens_secret(&name, &sealed));
-        assert!(vault(2).reseal(&wrong, &tenant, &extension, &sealed).is_none());
         assert!(SealKey::parse("swk1.00").is_none());
     }
 

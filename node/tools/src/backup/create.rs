@@ -18,13 +18,14 @@ use strowger_platform::alarms::wall;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::secrets::Vault;
 use strowger_platform::{backup_status, bootstrap, runtime};
 use strowger_service::operations::backup_stream::{BackupFrameKind, BackupHeader, BackupTrailer};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
 
-use super::manifest::{FORMAT, FileHash, Manifest};
+use super::attachments::PACK;
+use super::encryption::BackupKey;
+use super::manifest::{FileHash, Manifest};
 use super::{offline, rotation};
 use crate::backup::limits;
 
@@ -43,7 +44,7 @@ pub struct BackupOptions {
     /// Rotate backups: create a timestamped backup in DIR and keep the newest N
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
-    /// Write the key that decrypts the backup's secrets to FILE; store it separately
+    /// Save the backup key to FILE, to be stored separately; from then on, backups are encrypted
     #[arg(long, value_name = "FILE")]
     key_to: Option<PathBuf>,
     /// Include the audio of call recordings that are not archived
@@ -64,6 +65,21 @@ pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
 enum Source<'a> {
     Running(&'a NodeConfig),
     Stopped(&'a Path, RawStore),
+}
+
+/// Decides whether a backup is encrypted.
+pub(crate) struct Encryption {
+    key: BackupKey,
+    /// This backup saves the key, or an earlier one on this node has.
+    is_saved_here: bool,
+}
+
+impl Encryption {
+    /// Backups are encrypted once an operator has the key. Before that, losing the cluster would lose the only copy of
+    /// the key, and every backup with it.
+    pub(crate) fn key_for(&self, feature_level: u32, is_key_saved: bool) -> Option<&BackupKey> {
+        (feature_level >= 4 && (is_key_saved || self.is_saved_here)).then_some(&self.key)
+    }
 }
 
 fn unreadable_store_error(data: &Path, reason: &dyn std::fmt::Display) -> OperatorError {
@@ -134,7 +150,8 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
             (*data, Identity::load(data).map_err(|error| unreadable_store_error(data, &error))?)
         }
     };
-    let vault = Vault::new(|context| identity.derive_key(context));
+    let is_saved_here = options.key_to.is_some() || backup_status::read(data).key_saved;
+    let encryption = Encryption { key: BackupKey::from_identity(&identity), is_saved_here };
     let name = to.file_name().and_then(|name| name.to_str());
     let name = name.ok_or_else(|| backup_error("the path has no directory name".to_owned()))?;
     let temp_dir = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
@@ -146,10 +163,13 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
     let written = async {
         let (manifest, omitted) = match &source {
             Source::Running(config) => {
-                receive(config, &identity, &bootstrap::read_token(data)?, &temp_dir, options.recordings).await?
+                let body = request(config, &identity, &bootstrap::read_token(data)?, options.recordings).await?;
+                receive(config, body, &temp_dir, &encryption).await?
             }
-            Source::Stopped(_, store) => offline::write(store, (data, &identity), &temp_dir, options.recordings)
-                .map_err(|reason| unreadable_store_error(data, &reason))?,
+            Source::Stopped(_, store) => {
+                offline::write(store, (data, &identity), &temp_dir, options.recordings, &encryption)
+                    .map_err(|reason| unreadable_store_error(data, &reason))?
+            }
         };
         if options.recordings && omitted.skipped_no_space > 0 {
             return Err(backup_error("there is not enough disk space for the recordings".to_owned()));
@@ -161,7 +181,7 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
             File::open(&parent)?.sync_all()
         };
         if let Some(file) = &options.key_to {
-            let key_written = write_key(file, &vault.export_key());
+            let key_written = write_key(file, encryption.key.text());
             key_written.map_err(|error| backup_error(format!("{}: {error}", file.display())))?;
         }
         commit().map_err(|error| backup_error(error.to_string()))?;
@@ -176,15 +196,19 @@ async fn take_backup(source: Source<'_>, options: &BackupOptions, to: &Path) -> 
     let (manifest, omitted) = written.await.inspect_err(discard)?;
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     println!(
-        "backup cluster={} node={} entry={} rows={} files={} bytes={bytes} dir={}",
+        "backup cluster={} node={} entry={} rows={} files={} bytes={bytes} encrypted={} dir={}",
         manifest.cluster,
         manifest.node,
         manifest.position.index,
         manifest.rows,
         manifest.files.len(),
+        manifest.key_id.is_some(),
         to.display()
     );
     omitted.report();
+    if manifest.key_id.is_none() && manifest.feature_level >= 4 {
+        eprintln!("this backup is not encrypted, because the backup key has never been saved: add --key-to FILE once");
+    }
     Ok(omitted)
 }
 
@@ -295,17 +319,15 @@ fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
     Ok(receiver)
 }
 
-/// Requests the backup and writes it into `dir`, except for the manifest.
+/// Writes the backup into `dir`, except for the manifest.
 async fn receive(
     config: &NodeConfig,
-    identity: &Identity,
-    token: &str,
+    body: ureq::Body,
     dir: &Path,
-    with_recordings: bool,
+    encryption: &Encryption,
 ) -> Result<(Manifest, OmittedFiles), OperatorError> {
-    let body = request(config, identity, token, with_recordings).await?;
     let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable_node_error(config, error))?);
-    let result = write_frames(&mut stream, dir).await;
+    let result = write_frames(&mut stream, dir, encryption).await;
     result.map_err(|reason| {
         let next = "check the node's log and retry";
         OperatorError::new(code::BACKUP_FAILED, reason, next).at(config.file.display().to_string())
@@ -347,6 +369,8 @@ pub(crate) enum WriteTarget {
     Idle,
     /// An open file.
     File(Box<HashingWriter>),
+    /// The encrypted attachments.
+    Sealed(Box<RowsFile>),
     /// A message whose file is created on its first chunk, so that one without audio gets no file.
     Message(RecordingId),
     /// A message skipped for lack of disk space.
@@ -356,15 +380,16 @@ pub(crate) enum WriteTarget {
 /// Writes the files that follow the rows in a backup stream.
 pub(crate) struct BackupFiles<'f> {
     dir: &'f Path,
+    key: Option<&'f BackupKey>,
     pub(crate) completed: Vec<FileHash>,
     pub(crate) target: WriteTarget,
     pub(crate) skipped_no_space: u64,
 }
 
 impl<'f> BackupFiles<'f> {
-    pub(crate) fn new(dir: &'f Path) -> std::io::Result<Self> {
+    pub(crate) fn new(dir: &'f Path, key: Option<&'f BackupKey>) -> std::io::Result<Self> {
         SUBDIRS.iter().try_for_each(|subdir| std::fs::create_dir(dir.join(subdir)))?;
-        Ok(Self { dir, completed: Vec::new(), target: WriteTarget::Idle, skipped_no_space: 0 })
+        Ok(Self { dir, key, completed: Vec::new(), target: WriteTarget::Idle, skipped_no_space: 0 })
     }
 
     /// Syncs the subdirectories, so that their entries are durable.
@@ -378,10 +403,23 @@ impl<'f> BackupFiles<'f> {
         Ok(())
     }
 
+    pub(crate) fn begin_attachments(&mut self) -> std::io::Result<()> {
+        let Some(key) = self.key else {
+            return self.begin(PACK.to_owned());
+        };
+        self.target = WriteTarget::Sealed(Box::new(RowsFile::create(&self.dir.join(PACK), Some(key.seal(PACK)))?));
+        Ok(())
+    }
+
     /// Finishes the current file, if any.
     pub(crate) fn end(&mut self) -> std::io::Result<()> {
-        if let WriteTarget::File(file) = std::mem::replace(&mut self.target, WriteTarget::Idle) {
-            self.completed.push(file.finish()?);
+        match std::mem::replace(&mut self.target, WriteTarget::Idle) {
+            WriteTarget::File(file) => self.completed.push(file.finish()?),
+            WriteTarget::Sealed(file) => {
+                file.finish()?;
+                self.completed.push(FileHash::compute(self.dir, PACK)?);
+            }
+            WriteTarget::Idle | WriteTarget::Message(_) | WriteTarget::Skipped => {}
         }
         Ok(())
     }
@@ -398,6 +436,10 @@ impl<'f> BackupFiles<'f> {
         }
         match &mut self.target {
             WriteTarget::File(file) => file.write(bytes).map_err(|error| error.to_string()),
+            WriteTarget::Sealed(file) => bytes
+                .chunks(limits::SEALED_CHUNK_BYTES)
+                .try_for_each(|chunk| file.add(chunk))
+                .map_err(|error| error.to_string()),
             WriteTarget::Skipped => Ok(()),
             WriteTarget::Idle | WriteTarget::Message(_) => Err("unexpected file data in the backup stream".to_owned()),
         }
@@ -441,7 +483,11 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
 }
 
 /// Reads a complete backup stream and writes its files to `dir`.
-async fn write_frames(stream: &mut (impl AsyncRead + Unpin), dir: &Path) -> Result<(Manifest, OmittedFiles), String> {
+async fn write_frames(
+    stream: &mut (impl AsyncRead + Unpin),
+    dir: &Path,
+    encryption: &Encryption,
+) -> Result<(Manifest, OmittedFiles), String> {
     let to_message = |error: std::io::Error| error.to_string();
     let mut hasher = blake3::Hasher::new();
     let (kind, content, _) = read_frame(stream, &mut hasher).await?;
@@ -449,9 +495,9 @@ async fn write_frames(stream: &mut (impl AsyncRead + Unpin), dir: &Path) -> Resu
         return Err("the backup stream has no header".to_owned());
     }
     let header: BackupHeader = parse(&content)?;
-    let rows_path = dir.join("rows");
-    let mut rows = Some(RowsFile::create(&rows_path).map_err(to_message)?);
-    let mut files = BackupFiles::new(dir).map_err(to_message)?;
+    let key = encryption.key_for(header.feature_level, header.key_saved);
+    let mut rows = Some(RowsFile::create(&dir.join("rows"), key.map(|key| key.seal("rows"))).map_err(to_message)?);
+    let mut files = BackupFiles::new(dir, key).map_err(to_message)?;
     let trailer: BackupTrailer = loop {
         let (kind, content, prior_hash) = read_frame(stream, &mut hasher).await?;
         if kind != BackupFrameKind::Rows
@@ -478,9 +524,7 @@ async fn write_frames(stream: &mut (impl AsyncRead + Unpin), dir: &Path) -> Resu
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
                 files.target = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
-            BackupFrameKind::Attachments => {
-                files.begin(crate::backup::attachments::PACK.to_owned()).map_err(to_message)?
-            }
+            BackupFrameKind::Attachments => files.begin_attachments().map_err(to_message)?,
             BackupFrameKind::Chunk => files.add(&content)?,
             BackupFrameKind::End => {
                 let trailer: BackupTrailer = parse(&content)?;
@@ -499,12 +543,19 @@ async fn write_frames(stream: &mut (impl AsyncRead + Unpin), dir: &Path) -> Resu
         incomplete: trailer.incomplete_messages,
         skipped_no_space: files.skipped_no_space,
     };
-    Ok((build_manifest(header, trailer, files.completed), omitted))
+    Ok((build_manifest(header, trailer, files.completed, key), omitted))
 }
 
-fn build_manifest(header: BackupHeader, trailer: BackupTrailer, files: Vec<FileHash>) -> Manifest {
+fn build_manifest(
+    header: BackupHeader,
+    trailer: BackupTrailer,
+    files: Vec<FileHash>,
+    key: Option<&BackupKey>,
+) -> Manifest {
     Manifest {
-        format: FORMAT,
+        format: Manifest::format_for(trailer.feature_level),
+        key_id: key.map(BackupKey::id),
+        lineage: header.lineage,
         cluster: header.cluster,
         name: header.name,
         node: header.node,
@@ -542,6 +593,9 @@ mod tests {
             taken: CopyPosition { term: 1, leader: 1, index: 9 },
             version: String::new(),
             taken_at: String::new(),
+            feature_level: 1,
+            key_saved: false,
+            lineage: Default::default(),
         };
         let mut stream = Vec::new();
         let header = serde_json::to_vec(&header).expect("JSON");
@@ -561,7 +615,8 @@ mod tests {
         };
         let trailer = serde_json::to_vec(&trailer).expect("JSON");
         push_frame(&mut stream, BackupFrameKind::End, &trailer);
-        let written = write_frames(&mut stream.as_slice(), dir.path()).await;
+        let key = BackupKey::parse(&format!("swk1.{}", "07".repeat(32))).expect("a key");
+        let written = write_frames(&mut stream.as_slice(), dir.path(), &Encryption { key, is_saved_here: false }).await;
         let (manifest, omitted) = written.expect("complete stream");
         let messages = manifest.voicemails();
         let messages: Vec<_> = messages.map(|hash| (hash.path.as_str(), hash.bytes)).collect();

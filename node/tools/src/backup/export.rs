@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use strowger_cluster::offline::{AsOf, Replay};
-use strowger_cluster::online_copy::{CopyPosition, RowsWriter};
+use strowger_cluster::online_copy::{CopyPosition, RowsWriter, Seal};
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::ids::BlobId;
 use strowger_model::ports::{Machine, Table};
 use strowger_state::SharedState;
 
-use crate::backup::{FORMAT, Manifest};
+use crate::backup::Manifest;
 
 /// The state in an exported file.
 pub(crate) struct ExportedState {
@@ -29,11 +29,16 @@ pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
 }
 
 /// Writes all rows to the new file `path`.
-pub(crate) fn write_rows(replay: &Replay, as_of: AsOf, path: &Path) -> Result<ExportedState, String> {
+pub(crate) fn write_rows(
+    replay: &Replay,
+    as_of: AsOf,
+    path: &Path,
+    seal: Option<Seal>,
+) -> Result<ExportedState, String> {
     let unwritable = |reason: std::io::Error| format!("{}: {reason}", path.display());
     let (state, mut machine) = machine();
     machine.restore(replay.rows(as_of));
-    let (mut file, mut rows) = (RowsWriter::create(path).map_err(unwritable)?, 0);
+    let (mut file, mut rows) = (RowsWriter::create(path, seal).map_err(unwritable)?, 0);
     replay.for_each(as_of, &Table::ALL, |table, key, value| {
         rows += 1;
         file.put(table, key, value).map_err(unwritable)
@@ -47,11 +52,11 @@ impl ExportedState {
     /// Builds a manifest for this state, with an empty file list.
     pub(crate) fn manifest(&self, cluster: &str, name: &str, node: u64) -> Manifest {
         Manifest {
-            format: FORMAT,
+            format: Manifest::format_for(self.meta.feature_level),
             cluster: cluster.to_owned(),
             name: name.to_owned(),
             node,
-            // A restored cluster must continue from the log index, because ids derive from it. The term is arbitrary.
+            // The term is arbitrary.
             position: CopyPosition { term: 1, leader: node, index: self.meta.index },
             state_hash: hex::encode(self.meta.hash),
             feature_level: self.meta.feature_level,
@@ -59,6 +64,8 @@ impl ExportedState {
             taken_at: self.meta.now.rfc3339(),
             rows: self.rows,
             files: Vec::new(),
+            key_id: None,
+            lineage: self.meta.lineage.clone(),
         }
     }
 }

@@ -8,6 +8,9 @@ pub use strowger_platform::limits::*;
 /// secrets, may be larger.
 pub const BACKUP_FRAME_BYTES_MAX: usize = 64 << 20;
 
+/// Attachments are encrypted in chunks of at most this size, far below the largest chunk that a rows file accepts.
+pub const SEALED_CHUNK_BYTES: usize = 1 << 20;
+
 /// The recovery point objective of continuous backup, in ms.
 pub const RPO_MS: u64 = 60_000;
 

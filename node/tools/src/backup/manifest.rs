@@ -6,11 +6,13 @@ use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::online_copy::{CopyPosition, RowsFile};
+use strowger_model::operations::lineage::{Lineage, LogPoint};
 use strowger_model::ports::FEATURE_LEVEL;
+use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::{OperatorError, code};
 
-/// The backup format version that this build writes, and the newest that it reads.
-pub const FORMAT: u32 = 1;
+/// The newest backup format. Format 2 adds encryption and the lineage.
+const FORMAT: u32 = 2;
 
 const FILE_NAME: &str = "manifest.json";
 
@@ -47,6 +49,11 @@ pub struct Manifest {
     pub taken_at: String,
     pub rows: u64,
     pub files: Vec<FileHash>,
+    /// Identifies the key that the rows and attachments are encrypted with, if they are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_id: Option<String>,
+    #[serde(default, skip_serializing_if = "strowger_model::encoding::is_default")]
+    pub lineage: Lineage,
 }
 
 /// The on-disk form: the manifest and its checksum.
@@ -84,6 +91,17 @@ fn too_new_error(path: &Path, what: String) -> OperatorError {
 }
 
 impl Manifest {
+    /// The format for a state of this feature level. Until a cluster's upgrade is final, the previous release can
+    /// restore its backups.
+    pub(crate) fn format_for(feature_level: u32) -> u32 {
+        if feature_level >= 4 { FORMAT } else { 1 }
+    }
+
+    pub(crate) fn point(&self) -> LogPoint {
+        let at = self.taken_at.parse().map_or(0, jiff::Timestamp::as_millisecond);
+        LogPoint { cluster: self.cluster.clone(), index: self.position.index, at: TimeMs(at.try_into().unwrap_or(0)) }
+    }
+
     /// Writes the manifest into the backup directory and syncs it.
     pub fn write(&self, dir: &Path) -> std::io::Result<()> {
         let manifest_file = ManifestFile { blake3: checksum(self), manifest: self.clone() };
@@ -111,7 +129,7 @@ impl Manifest {
     /// Reads and checks only the manifest.
     pub fn read(dir: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read_any_level(dir)?;
-        if RowsFile::is_postcard(&dir.join("rows")) {
+        if manifest.key_id.is_none() && RowsFile::is_postcard(&dir.join("rows")) {
             // Corruption can be mistaken for the older format.
             manifest.verify_files(dir)?;
             let what = "this backup is in the older postcard format";
@@ -204,6 +222,8 @@ mod tests {
                 bytes: 3,
                 blake3: blake3::hash(b"abc").to_hex().to_string(),
             }],
+            key_id: None,
+            lineage: Lineage::default(),
         }
     }
 
@@ -232,7 +252,7 @@ mod tests {
         };
         edit_manifest("\"index\": 7", "\"index\": 8");
         assert!(verify_error("altered index").1.ends_with(FILE_NAME));
-        edit_manifest("\"format\": 1", "\"format\": 2");
+        edit_manifest("\"format\": 2", "\"format\": 3");
         assert_eq!(verify_error("newer format").0, code::BACKUP_FORMAT);
         std::fs::write(&path, &text[..text.len() / 2]).expect("written");
         assert_eq!(verify_error("truncated manifest").0, code::BACKUP_DAMAGED);

@@ -8,7 +8,7 @@ use strowger_audio::recording::chunk;
 use strowger_audio::recording::store::Store;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::offline::{AsOf, RawStore, Replay};
-use strowger_cluster::online_copy::RowsFile;
+use strowger_model::cluster::meta::MetaRow;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{NodeId, RecordingId};
@@ -17,8 +17,9 @@ use strowger_model::recording::RecordingRow;
 use strowger_platform::blobs::BlobStore;
 use strowger_service::operations::backup_stream::{ReferencedAudio, attachment_header};
 
-use crate::backup::create::{BackupFiles, OmittedFiles, WriteTarget};
-use crate::backup::{FileHash, Manifest, attachments, export};
+use crate::backup::create::{BackupFiles, Encryption, OmittedFiles, WriteTarget};
+use crate::backup::encryption::BackupKey;
+use crate::backup::{FileHash, Manifest, export};
 
 /// Writes the backup into `dir`, except for the manifest.
 pub(crate) fn write(
@@ -26,12 +27,13 @@ pub(crate) fn write(
     (data, identity): (&Path, &Identity),
     dir: &Path,
     with_recordings: bool,
+    encryption: &Encryption,
 ) -> Result<(Manifest, OmittedFiles), String> {
     let to_message = |error: std::io::Error| error.to_string();
-    let replay = catch_up(node, NodeId(identity.node))?;
-    let rows = dir.join("rows");
-    let exported = export::write_rows(&replay, AsOf::Applied, &rows)?;
-    let mut files = BackupFiles::new(dir).map_err(to_message)?;
+    let (replay, meta) = catch_up(node, NodeId(identity.node))?;
+    let key = encryption.key_for(meta.feature_level, meta.key_saved);
+    let exported = export::write_rows(&replay, AsOf::Applied, &dir.join("rows"), key.map(|key| key.seal("rows")))?;
+    let mut files = BackupFiles::new(dir, key).map_err(to_message)?;
     files.completed.push(FileHash::compute(dir, "rows").map_err(to_message)?);
     for id in &exported.blobs {
         // Read the file directly, because `BlobStore::read` would delete it if it is corrupt.
@@ -43,13 +45,13 @@ pub(crate) fn write(
     }
     let mut audio = ReferencedAudio::default();
     let mut attachment_files = Vec::new();
-    RowsFile::read(&rows, |table, _, value| {
-        audio.visit_row(table, value);
+    replay.for_each(AsOf::Applied, &Table::ALL, |table, _, value| {
+        audio.visit_row(table, &value);
         if table == Table::Attachment {
-            attachment_files.extend(AttachmentFile::from_row(value));
+            attachment_files.extend(AttachmentFile::from_row(&value));
         }
-    })
-    .map_err(to_message)?;
+        Ok(())
+    })?;
     let attachments = copy_attachments(data, &attachment_files, &mut files)?;
     if with_recordings {
         audio.messages.append(&mut audio.recordings);
@@ -74,11 +76,11 @@ pub(crate) fn write(
         skipped_no_space: files.skipped_no_space,
     };
     let manifest = exported.manifest(&identity.cluster.to_string(), &identity.name, identity.node);
-    Ok((Manifest { files: files.completed, ..manifest }, omitted))
+    Ok((Manifest { files: files.completed, key_id: key.map(BackupKey::id), ..manifest }, omitted))
 }
 
 /// Applies the rest of the log, up to the first entry that cannot be applied.
-fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
+pub(super) fn catch_up(node: &RawStore, id: NodeId) -> Result<(Replay, MetaRow), String> {
     let entries = node.unapplied().map_err(|error| error.to_string())?;
     let (state, machine) = export::machine();
     let mut replay = Replay::from_stopped_node(node, machine);
@@ -92,7 +94,8 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
     if let Some(index) = state.read().diverged_at(id) {
         return Err(format!("this node's state diverged from the cluster's at entry {index}"));
     }
-    Ok(replay)
+    let meta = state.read().meta.clone();
+    Ok((replay, meta))
 }
 
 /// Copies the attachments into the pack file. Returns the number that are missing or corrupt.
@@ -102,7 +105,7 @@ fn copy_attachments(
     files: &mut BackupFiles<'_>,
 ) -> Result<u64, String> {
     if !attachment_files.is_empty() {
-        files.begin(attachments::PACK.to_owned()).map_err(|error| error.to_string())?;
+        files.begin_attachments().map_err(|error| error.to_string())?;
     }
     let (store, mut missing) = (AttachmentStore::new(data), 0);
     for file in attachment_files {

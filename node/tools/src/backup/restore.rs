@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource};
-use strowger_cluster::online_copy::RowsFile;
+use strowger_cluster::online_copy::{CopyPosition, RowsFile};
+use strowger_model::cluster::meta::{META_KEY, MetaRow};
 use strowger_model::command::codec::encode_command;
-use strowger_model::encoding::decode_row;
+use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{ErasureId, NodeId};
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
@@ -18,15 +19,18 @@ use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::file_owner::Owner;
+use strowger_platform::object_store::Backend;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
 use strowger_state::operations::restore_commands;
 
-use super::later_state::LaterState;
+use super::encryption::{BackupKey, wrong_key_error};
+use super::later::{Later, Sources};
 use super::manifest::Manifest;
 use super::restored_audio::RestoredAudio;
+use super::scratch::Scratch;
 use super::voicemail::{self, SampleCounts};
-use super::{attachments, continuous, export, reapply_erasures};
+use super::{attachments, continuous, export};
 
 /// The options of `strowgerd restore`.
 #[derive(Clone, Debug, clap::Args)]
@@ -44,31 +48,37 @@ pub struct RestoreOptions {
     #[arg(long, value_name = "N")]
     timeline: Option<u64>,
     /// Only print the recovery window of the continuous backup
-    #[arg(long, conflicts_with_all = ["check", "until", "until_entry", "erased", "skip_erasure", "skip_deletion"])]
+    #[arg(long, conflicts_with_all = ["check", "until", "until_entry", "erased", "skip_erasure", "skip_deletion", "skip_revocation"])]
     list: bool,
     /// Node file of the new cluster's first node, as written by `strowgerd init`; the node must never have been
     /// started
     #[arg(long, value_name = "FILE", default_value = NodeConfig::SERVICE_FILE)]
     config: PathBuf,
-    /// Backup key file; without it, all passwords and recordings are lost
+    /// Backup key file; repeat it for each cluster that was restored from this site's backups since
     #[arg(long, value_name = "FILE")]
-    key: Option<PathBuf>,
-    /// Restore without the backup key
+    key: Vec<PathBuf>,
+    /// Restore an unencrypted backup without its key, which loses all passwords and recordings
     #[arg(long, conflicts_with = "key")]
     without_key: bool,
-    /// Newer or continuous backup whose erasures, deletions and do-not-call entries are kept; defaults to the newest backup next to DIR
+    /// Further backup or old data directory whose erasures, do-not-call entries and revocations are kept; repeatable
     #[arg(long, value_name = "DIR")]
-    erased: Option<PathBuf>,
+    erased: Vec<PathBuf>,
     /// Do not reapply this later erasure; repeatable
     #[arg(long, value_name = "ID")]
     skip_erasure: Vec<ErasureId>,
     /// Do not reapply the later deletion of this conversation, case, recording or voicemail, or `all`; repeatable
     #[arg(long, value_name = "ID")]
     skip_deletion: Vec<String>,
+    /// Do not keep the later revocation of this user, token, extension or phone, or `all`; repeatable
+    #[arg(long, value_name = "NAME")]
+    skip_revocation: Vec<String>,
+    /// Restore although a later state cannot be read, which undoes its erasures, do-not-call entries and revocations
+    #[arg(long, conflicts_with = "list")]
+    allow_unknown: bool,
     /// Accept a backup that lacks attachments or audio, and list them
     #[arg(long, conflicts_with = "list")]
     allow_missing: bool,
-    /// Only verify the backup, and list later erasures and deletions
+    /// Only verify the backup, and list later erasures, deletions and revocations
     #[arg(long)]
     check: bool,
 }
@@ -89,36 +99,58 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         let next = "omit the flag, or set --from to the `directory` in [backup] of the old node file";
         return Err(OperatorError::new(code::USAGE, what, next).at(from.display().to_string()));
     }
-    let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
+    let (manifest, keys) = (Manifest::verify(from)?, read_keys(options)?);
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
-    let old_key = read_key(options, &rows)?;
-    let losses = missing_files::in_snapshot(&manifest, from).map_err(restore_error)?;
-    missing_files::accept(options, code::BACKUP_DAMAGED, &losses)?;
-    let mut later = match options.erased {
-        Some(_) => LaterState::after(manifest.position.index),
-        None => LaterState::from_sibling_backup(from, &manifest),
-    };
-    if options.check {
-        print_check(&manifest, bytes, &select_later(options, &manifest, later)?, &losses);
+    let old_key = select_key(options, &keys, &manifest, from)?;
+    if manifest.key_id.is_some() && old_key.is_none() {
+        print_check(&manifest, bytes, &[]);
+        eprintln!("only the checksums were verified: add --key to check the content, and to list later erasures");
         return Ok(());
     }
-    let config = NodeConfig::load(&options.config)?;
-    prepare_data_dir(&config.data)?;
-    match archive::later_state(&config, options.key.as_deref(), manifest.position.index) {
-        Ok(archived) => later = later.or_newer(archived),
-        Err(error) => {
-            eprintln!("warning: cannot read later erasures and do-not-call entries: {error}")
-        }
-    }
-    let later = select_later(options, &manifest, later)?;
+    let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
+    let data = config.as_ref().map(|config| config.data.as_path());
+    data.map_or(Ok(()), prepare_data_dir)?;
+    let scratch = Scratch::create(data)?;
+    let plain = decrypt(&manifest, from, old_key, &scratch)?;
+    let rows = plain.join("rows");
+    let losses = missing_files::in_snapshot(&manifest, plain).map_err(restore_error)?;
+    missing_files::accept(options, code::BACKUP_DAMAGED, &losses)?;
+    let sources = Sources::new(&manifest, &keys, &scratch.0);
+    let later =
+        read_later(options, config.as_ref(), sources, &rows, |sources| sources.add_snapshots(&from.join("..")))?;
+    let Some(config) = &config else {
+        print_check(&manifest, bytes, &losses);
+        later.descriptions().for_each(|line| println!("later {line}"));
+        return Ok(());
+    };
     restore_blobs(&manifest, from, &config.data).map_err(restore_error)?;
-    attachments::restore(&manifest, from, &config.data).map_err(restore_error)?;
+    attachments::restore(&manifest, plain, &config.data).map_err(restore_error)?;
     // The audio cannot be decrypted without the old key.
     let samples = match old_key {
         Some(_) => voicemail::restore(&manifest, from, &config.data).map_err(restore_error)?,
         None => SampleCounts::new(),
     };
-    bootstrap_cluster(&config, Restored { manifest, rows, bytes, samples, later, old_key })
+    bootstrap_cluster(
+        config,
+        Restored { manifest, rows, bytes, samples, later, old_key: old_key.map(BackupKey::cipher) },
+    )
+}
+
+/// Returns the directory that has a snapshot's rows and attachments in plaintext.
+pub(super) fn decrypt<'a>(
+    manifest: &Manifest,
+    from: &'a Path,
+    key: Option<&BackupKey>,
+    scratch: &'a Scratch,
+) -> Result<&'a Path, OperatorError> {
+    let Some(key) = key.filter(|_| manifest.key_id.is_some()) else {
+        return Ok(from);
+    };
+    key.decrypt_rows(from, &scratch.0).map_err(restore_error)?;
+    if manifest.files.iter().any(|file| file.path == attachments::PACK) {
+        key.decrypt_attachments(from, &scratch.0).map_err(restore_error)?;
+    }
+    Ok(&scratch.0)
 }
 
 /// A verified backup state whose audio has already been copied to the data directory.
@@ -128,7 +160,7 @@ struct Restored {
     rows: PathBuf,
     bytes: u64,
     samples: SampleCounts,
-    later: LaterState,
+    later: Later,
     old_key: Option<SealKey>,
 }
 
@@ -136,22 +168,37 @@ pub(crate) fn restore_error(error: impl std::fmt::Display) -> OperatorError {
     OperatorError::from_error(code::RESTORE_FAILED, &error, "empty the data directory and retry, or use another backup")
 }
 
-/// Applies `--erased`, `--skip-erasure` and `--skip-deletion`.
-fn select_later(
+pub(super) fn configured_backend(config: &NodeConfig) -> Option<Backend> {
+    strowger_platform::http_client::proxy::install(config.proxy.clone());
+    config.backup.as_ref().map(|settings| settings.backend.clone())
+}
+
+/// Reads every later state that can be found, and applies the `--skip` flags. `add_neighbours` adds those that are
+/// stored beside the restored backup.
+fn read_later(
     options: &RestoreOptions,
-    manifest: &Manifest,
-    mut later: LaterState,
-) -> Result<LaterState, OperatorError> {
-    if let Some(dir) = &options.erased {
-        let newer = if !dir.join("rows").exists() && continuous::is_archive(dir) {
-            archive::later_state_from_dir(options, dir, manifest)?
-        } else {
-            LaterState::from_backup(dir, manifest)?
-        };
-        later = later.or_newer(newer);
+    config: Option<&NodeConfig>,
+    mut sources: Sources<'_>,
+    rows: &Path,
+    add_neighbours: impl FnOnce(&mut Sources<'_>),
+) -> Result<Later, OperatorError> {
+    // Data directories come first, because their keys may decrypt the other sources.
+    let (data_dirs, backups): (Vec<_>, Vec<_>) = options.erased.iter().partition(|dir| dir.join("store").exists());
+    config.inspect(|config| sources.add_former_data_dirs(&config.data));
+    data_dirs.into_iter().chain(backups).try_for_each(|dir| sources.add_named(dir))?;
+    config.and_then(configured_backend).inspect(|backend| sources.add_archives(backend));
+    add_neighbours(&mut sources);
+    let (mut later, unread) = sources.finish(rows)?;
+    if !unread.is_empty() && !options.allow_unknown && !options.check {
+        let what = format!("cannot tell who was erased, blocked or removed later: {}", unread.join("; "));
+        let next = "add that cluster's key with another --key, or its old data directory with --erased; to undo those \
+                    changes, add --allow-unknown";
+        return Err(OperatorError::new(code::RESTORE_UNKNOWN, what, next));
     }
-    later.deletions.skip(&options.skip_deletion)?;
-    later.skip(&options.skip_erasure)?;
+    for reason in unread {
+        eprintln!("warning: later erasures, do-not-call entries and revocations are unknown: {reason}");
+    }
+    later.skip(&options.skip_erasure, &options.skip_deletion, &options.skip_revocation)?;
     for id in &options.skip_erasure {
         eprintln!("skipping erasure {id}");
     }
@@ -165,22 +212,29 @@ fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), Oper
     let identity = identity::new(&manifest.name, config.id, bootstrap::cluster_address(config));
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
+    let new_key = BackupKey::from_vault(&vault).cipher();
     let mut audio = RestoredAudio::new(NodeId(config.id), restored.samples);
-    let carry_over = restored.later.carry_over((&restored.rows, &manifest.taken_at), &vault, old_key.as_ref());
-    let carry_over = carry_over.map_err(|error| failed(&error))?;
+    let lineage = restored.later.lineage(manifest, wall());
+    let carry_over = restored.later.carry_over((&restored.rows, manifest.point().at), lineage.first_index);
+    let mut carry_over = carry_over.map_err(|error| failed(&error))?;
+    for (key, plain) in &carry_over.secrets {
+        carry_over
+            .rows
+            .extend(plain.as_ref().map(|plain| (Table::Secret, (key.clone(), new_key.seal_secret(key, plain)))));
+    }
     let initial_commands: Vec<Vec<u8>> =
         restore_commands(wall()).iter().chain(&carry_over.commands).map(encode_command).collect();
     let (mut decrypted, mut lost) = (0_u64, 0_u64);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
+        Table::Meta if key == META_KEY => {
+            decode_row::<MetaRow>(&value).map(|meta| encode_row(&MetaRow { lineage: lineage.clone(), ..meta }))
+        }
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
         Table::Secret => {
-            let resealed = old_key.as_ref().and_then(|old| reseal(&vault, old, key, &value));
-            match &resealed {
-                Some(_) => decrypted += 1,
-                None => lost += 1,
-            }
-            resealed
+            let plain = old_key.as_ref().and_then(|old| old.open_secret(key, &value));
+            *(if plain.is_some() { &mut decrypted } else { &mut lost }) += 1;
+            plain.filter(|_| !carry_over.secrets.contains_key(key)).map(|plain| new_key.seal_secret(key, &plain))
         }
         Table::Recording => Some(audio.rewrite_recording(&vault, old_key.as_ref(), value)),
         Table::Voicemail => Some(audio.rewrite_voicemail(value)),
@@ -190,7 +244,7 @@ fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), Oper
         identity: &identity,
         rows: &restored.rows,
         added: &carry_over.rows,
-        position: manifest.position,
+        position: CopyPosition { index: lineage.first_index, ..manifest.position },
         initial_commands: &initial_commands,
     };
     let result = offline::bootstrap_from(&config.data, &source, edit, |rows| check_state(manifest, rows));
@@ -212,18 +266,12 @@ fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), Oper
 }
 
 /// Prints the result of `--check`.
-fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[String]) {
+fn print_check(manifest: &Manifest, bytes: u64, losses: &[String]) {
     let verdict = if losses.is_empty() { "whole" } else { "incomplete" };
     println!(
         "{verdict} cluster={} entry={} taken_at={} rows={} bytes={bytes}",
         manifest.cluster, manifest.position.index, manifest.taken_at, manifest.rows
     );
-    for row in later.erasures.values() {
-        println!("later {}", reapply_erasures::describe(row));
-    }
-    for deletion in later.deletions.descriptions() {
-        println!("later {deletion}");
-    }
 }
 
 /// Prints the operator's next steps. `lost` is the number of passwords that could not be decrypted.
@@ -244,30 +292,33 @@ fn print_next_steps(lost: u64) {
     );
 }
 
-fn wrong_key_error(file: &Path, what: impl ToString) -> OperatorError {
-    let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
-    OperatorError::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
+fn read_keys(options: &RestoreOptions) -> Result<Vec<BackupKey>, OperatorError> {
+    options.key.iter().map(|file| BackupKey::read(file)).collect()
 }
 
-/// Returns the backup key and its text form.
-fn read_key_file(file: &Path) -> Result<(SealKey, String), OperatorError> {
-    let text = std::fs::read_to_string(file).map_err(|error| wrong_key_error(file, error))?;
-    let text = text.trim_start_matches('\u{feff}').trim();
-    let key = SealKey::parse(text).ok_or_else(|| wrong_key_error(file, "not a backup key"))?;
-    Ok((key, text.to_owned()))
-}
-
-/// Reads and checks the backup key. Returns `None` with `--without-key`, or with `--check` if no key is given.
-fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, OperatorError> {
-    match &options.key {
-        Some(file) => {
-            let (key, _) = read_key_file(file)?;
-            match key_matches(&key, rows).map_err(|error| wrong_key_error(file, error))? {
-                true => Ok(Some(key)),
-                false => Err(wrong_key_error(file, "the key belongs to another cluster")),
-            }
+/// Picks the key of a snapshot. Returns `None` with `--without-key`, or with `--check` if no key is given.
+fn select_key<'k>(
+    options: &RestoreOptions,
+    keys: &'k [BackupKey],
+    manifest: &Manifest,
+    from: &Path,
+) -> Result<Option<&'k BackupKey>, OperatorError> {
+    for key in keys {
+        let is_match = match &manifest.key_id {
+            Some(id) => *id == key.id(),
+            None => key_matches(&key.cipher(), &from.join("rows")).map_err(restore_error)?,
+        };
+        if is_match {
+            return Ok(Some(key));
         }
-        None if options.without_key || options.check => Ok(None),
+    }
+    match options.key.first() {
+        Some(file) => Err(wrong_key_error(file, "the key belongs to another cluster")),
+        None if options.check => Ok(None),
+        None if manifest.key_id.is_some() => {
+            Err(OperatorError::new(code::BACKUP_KEY, "this backup is encrypted", "specify the key with --key"))
+        }
+        None if options.without_key => Ok(None),
         None => {
             let what = "the passwords in this backup are encrypted";
             let next = "specify the key with --key; --without-key loses all passwords and recordings";
@@ -343,14 +394,8 @@ fn restore_blobs(manifest: &Manifest, from: &Path, data: &Path) -> std::io::Resu
     Ok(())
 }
 
-/// Re-encrypts a secret of the old cluster for the new one.
-fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-    let (tenant, name) = reapply_erasures::parse_secret_key(key)?;
-    vault.reseal(old, &tenant, &name, sealed)
-}
-
 /// Loads the state from the rows that were written and compares it with the manifest.
-fn check_state(manifest: &Manifest, rows: &dyn strowger_model::ports::RowsRead) -> Result<(), String> {
+pub(super) fn check_state(manifest: &Manifest, rows: &dyn strowger_model::ports::RowsRead) -> Result<(), String> {
     let (state, mut machine) = export::machine();
     machine.restore(rows);
     let state = state.read();

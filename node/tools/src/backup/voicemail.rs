@@ -40,7 +40,7 @@ pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Resu
 mod tests {
     use strowger_cluster::online_copy::CopyPosition;
 
-    use super::super::manifest::{FORMAT, FileHash};
+    use super::super::manifest::FileHash;
     use super::*;
     use strowger_platform::secrets::Vault;
 
@@ -59,7 +59,9 @@ mod tests {
         std::fs::create_dir(backup.path().join("messages")).expect("writable");
         std::fs::write(backup.path().join(&path), &file).expect("writable");
         let manifest = Manifest {
-            format: FORMAT,
+            format: 1,
+            key_id: None,
+            lineage: Default::default(),
             cluster: String::new(),
             name: String::new(),
             node: 1,

@@ -62,7 +62,7 @@ impl Offsite {
         binaries::run(command.arg("--key").arg(self.path("key")).arg("--config").arg(node_file(&self.path(node), 1)))
     }
 
-    fn start(&self, node: &str) -> Daemon {
+    pub(crate) fn start(&self, node: &str) -> Daemon {
         Daemon::run_with(&self.path(node).join("node.toml"), 1, &self.variables())
     }
 }
@@ -74,7 +74,7 @@ pub(crate) fn assert_success((code, out, err): (i32, String, String)) -> String 
 }
 
 #[track_caller]
-fn assert_contains_all(output: &str, needles: &[&str]) {
+pub(crate) fn assert_contains_all(output: &str, needles: &[&str]) {
     assert!(needles.iter().all(|needle| output.contains(needle)), "{needles:?} in {output}");
 }
 
@@ -202,10 +202,14 @@ fn point_in_time_restore_keeps_later_erasures_and_dnc_entries() {
     wait_archived(&node.api());
     drop(node);
 
-    assert_eq!(assert_success(offsite.restore("unused", &["--check"])), window, "the successor has its own archive");
-    assert_success(offsite.restore("latest", &[]));
+    assert!(
+        assert_success(offsite.restore("unused", &["--check"])).starts_with(&window),
+        "the successor has its own archive"
+    );
+    assert_success(offsite.restore("latest", &["--allow-unknown"]));
     wait_for_customers(&offsite.start("latest").api(), &[3, 4, 5]);
-    let output = assert_success(offsite.restore("plain", &["--from", path_str(&offsite.path("first"))]));
+    let output =
+        assert_success(offsite.restore("plain", &["--from", path_str(&offsite.path("first")), "--allow-unknown"]));
     assert_contains_all(&output, &["2 later erasures and 1 later do-not-call"]);
 }
 
@@ -236,7 +240,8 @@ fn restore_rejects_a_damaged_archive_and_names_the_object() {
         let error = assert_failure(offsite.restore("node", &[]), &["SW0471", expected]);
         assert!(files(&offsite.path("node/data")).is_empty());
         if let Some((_, time)) = error.split_once("--until ") {
-            let output = assert_success(offsite.restore("node", &["--until", time.trim()]));
+            assert_failure(offsite.restore("node", &["--until", time.trim()]), &["SW0474", expected]);
+            let output = assert_success(offsite.restore("node", &["--until", time.trim(), "--allow-unknown"]));
             assert_contains_all(&output, &[expected, "are unknown"]);
             std::fs::remove_dir_all(offsite.path("node")).expect("removed");
         }
@@ -263,6 +268,14 @@ fn restore_rejects_a_damaged_archive_and_names_the_object() {
         path_str(&offsite.path("key")),
     ]);
     assert_failure(binaries::run(&mut other), &["SW0471", "state hash"]);
+    let preflight = |environment: &[(&str, &str)]| {
+        let mut command = binaries::strowgerd();
+        command.envs(environment.iter().copied()).args(["preflight", "--from"]).arg(offsite.path("archive"));
+        binaries::run(command.arg("--key").arg(offsite.path("key")))
+    };
+    let output = assert_success(preflight(&[]));
+    assert!(output.contains("passed") && !output.contains("entries=0 "), "{output}");
+    assert_failure(preflight(&[("STROWGER_PANIC_POINT", "command Crm.Import")]), &["SW0475", "state hash"]);
     let blob = files(&root.join("1/blobs")).remove(0);
     flip_bit(&blob);
     assert_failure(offsite.restore("node", &["--check"]), &["SW0471", &name(&blob)]);
@@ -338,7 +351,7 @@ fn archive_outage_raises_an_alarm_and_forced_recovery_forks_a_timeline() {
     wait_archived(&cluster.api(3));
     cluster.stop();
     for (timeline, customers) in [("1", [1, 2]), ("2", [1, 3])] {
-        assert_success(offsite.restore(timeline, &["--timeline", timeline]));
+        assert_success(offsite.restore(timeline, &["--timeline", timeline, "--allow-unknown"]));
         wait_for_customers(&offsite.start(timeline).api(), &customers);
     }
 }

@@ -3,3 +3,4 @@
 mod archive;
 pub(crate) mod continuous;
 pub(crate) mod snapshot;
+mod timelines;

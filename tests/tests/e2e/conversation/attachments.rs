@@ -91,7 +91,11 @@ fn every_kind_of_backup_restores_attachments() {
         let rows = from.join("rows").metadata().expect("a backup has rows");
         assert!(rows.len() < in_base.content.len() as u64, "the content is not stored in rows");
         let node = node_file(&offsite.path(&format!("plain-{index}")), 1);
-        assert_success(run_subcommand("restore", &node, &["--from", path_str(from), "--without-key"]));
+        assert_success(run_subcommand(
+            "restore",
+            &node,
+            &["--from", path_str(from), "--key", path_str(&offsite.path("key"))],
+        ));
         assert!(in_base.is_stored_on(&node), "{from:?}");
     }
 
@@ -114,7 +118,11 @@ fn every_kind_of_backup_restores_attachments() {
     );
     let partial = node_file(&offsite.path("partial"), 1);
     let restore = |flags: &[&str]| {
-        run_subcommand("restore", &partial, &[&["--from", path_str(&incomplete), "--without-key"][..], flags].concat())
+        run_subcommand(
+            "restore",
+            &partial,
+            &[&["--from", path_str(&incomplete), "--key", path_str(&offsite.path("key"))][..], flags].concat(),
+        )
     };
     assert_failure(restore(&["--check"]), &["SW0113", &in_base.id]);
     assert_failure(restore(&[]), &["SW0113", "--allow-missing"]);

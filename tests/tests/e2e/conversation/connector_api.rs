@@ -18,8 +18,8 @@ use strowger_tests::{binaries, doc_steps};
 use crate::conversation::email::{await_connector_check, configure, expect_message, field, path, post};
 use crate::operations::http_proxy::{Server, run_ok};
 
-const SECRET: &str = "0123456789abcdef0123";
-const MESSAGES: &str = "/connectors/irc/messages";
+pub(crate) const SECRET: &str = "0123456789abcdef0123";
+pub(crate) const MESSAGES: &str = "/connectors/irc/messages";
 const NGIRCD: &str = "[Global]\nName = irc.invalid\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = test\n\
     [Limits]\nMaxPenaltyTime = 0\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
 
@@ -131,23 +131,29 @@ fn request_body(stream: &TcpStream) -> Option<Value> {
     serde_json::from_reader(reader.take(length)).ok()
 }
 
-#[test]
-#[ignore = "make test-long PART=scenarios"]
-fn thousand_connector_messages_survive_node_kills() {
-    let mut cluster = Cluster::start("basic.toml");
+/// Configures a bridge, and returns the replies that it receives, by id.
+pub(crate) fn start_bridge(cluster: &Cluster) -> Arc<Mutex<BTreeMap<String, String>>> {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    configure_bridge(&cluster, &listener.local_addr().expect("bound").to_string());
-    let bridge = Bridge { nodes: cluster.apis(), replies: Arc::default() };
-    let replies = Arc::clone(&bridge.replies);
+    configure_bridge(cluster, &listener.local_addr().expect("bound").to_string());
+    let replies: Arc<Mutex<BTreeMap<String, String>>> = Arc::default();
+    let received = Arc::clone(&replies);
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let Some(body) = request_body(&stream) else {
                 continue;
             };
             let [id, text] = ["id", "text"].map(|name| field(&body, name).to_owned());
-            replies.lock().expect("no panic").insert(id, text);
+            received.lock().expect("no panic").insert(id, text);
             let _ = stream.write_all(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n");
         }
     });
+    replies
+}
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn thousand_connector_messages_survive_node_kills() {
+    let mut cluster = Cluster::start("basic.toml");
+    let bridge = Bridge { nodes: cluster.apis(), replies: start_bridge(&cluster) };
     channel_failover::run(&mut cluster, "connector", bridge);
 }

@@ -2,7 +2,7 @@
 
 mod attachments;
 mod chat;
-mod connector_api;
+pub(crate) mod connector_api;
 pub(crate) mod email;
 mod rest;
 pub(crate) mod sms;

@@ -80,7 +80,7 @@ impl Gateway {
             .replace(&password, "***")
         };
         let id =
-            gateway_errors::classify(sms, &response, &body, &text, redact)?.unwrap_or_else(|| message.id.to_string());
+            gateway_errors::classify(sms, &response, &body, &text, redact)?.unwrap_or_else(|| message.external_id());
         Ok((1..=parts).map(|number| part_id(&id, number)).collect())
     }
 
@@ -154,7 +154,7 @@ impl Request {
             SmsProtocol::Http | SmsProtocol::Smpp => sms.request.as_str(),
         };
         let encoded = alphabet::encode(&message.content.text, SmsAlphabet::Gsm);
-        let (id, is_json) = (message.id.to_string(), template.starts_with(['{', '[']));
+        let (id, is_json) = (message.external_id(), template.starts_with(['{', '[']));
         let receipt_url = receipt_url(account, password, &id);
         let text = SmsSpec::expand(template, |name| {
             let value: &str = match name {

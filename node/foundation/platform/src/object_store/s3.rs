@@ -71,6 +71,17 @@ impl S3 {
         }
     }
 
+    /// ListObjectsV2 with a delimiter. Fails if one page, of 1,000 names, does not hold them all.
+    pub(super) fn directories(&self, prefix: &str) -> io::Result<Vec<String>> {
+        let reply = self.query_bucket(&[("list-type", "2"), ("prefix", prefix), ("delimiter", "/")])?;
+        let page = reply.text();
+        if field(&page, "IsTruncated") != "false" {
+            return Err(reply.error());
+        }
+        let names = elements(&page, "CommonPrefixes").map(|entry| field(entry, "Prefix"));
+        Ok(names.map(|name| name.trim_end_matches('/').to_owned()).collect())
+    }
+
     /// Deletes every version of an object by its version ID, since a plain DELETE only hides a versioned object, even a
     /// locked one.
     ///

@@ -12,6 +12,7 @@ use strowger_model::cluster::meta::MetaRow;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{BlobId, RecordingId};
+use strowger_model::operations::lineage::Lineage;
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::voicemail::mailbox::VoicemailRow;
@@ -89,6 +90,12 @@ pub struct BackupHeader {
     pub taken: CopyPosition,
     pub version: String,
     pub taken_at: String,
+    #[serde(default)]
+    pub feature_level: u32,
+    #[serde(default)]
+    pub key_saved: bool,
+    #[serde(default)]
+    pub lineage: Lineage,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -177,7 +184,11 @@ async fn send(
     with_recordings: bool,
     sender: &mut Sender,
 ) -> Result<(), String> {
+    let MetaRow { feature_level, key_saved, lineage, .. } = context.state.read().meta.clone();
     let head = BackupHeader {
+        feature_level,
+        key_saved,
+        lineage,
         cluster: context.cluster.cluster_id().to_string(),
         name: context.cluster.name().to_owned(),
         node: context.cluster.node(),

@@ -138,6 +138,20 @@ impl Catalog {
         (&self.head.cluster, &self.head.name, &self.head.timezone)
     }
 
+    /// The timelines of this archive that began after this one.
+    pub(crate) fn later_timelines(&self) -> impl Iterator<Item = u64> {
+        self.other_timelines.iter().copied().filter(|number| *number > self.head.timeline)
+    }
+
+    /// The last entry that was archived, or `u64::MAX` if the head that states it is lost.
+    pub(crate) fn last_index(&self) -> u64 {
+        self.head_error.as_ref().map_or(self.last().index, |_| u64::MAX)
+    }
+
+    pub(crate) fn location(&self) -> String {
+        self.timeline.location()
+    }
+
     /// Prints the recovery windows, and fails if objects are missing.
     pub(crate) fn print(&self) -> Result<(), OperatorError> {
         let head = &self.head;

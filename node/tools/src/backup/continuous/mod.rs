@@ -18,5 +18,5 @@ mod writer;
 
 pub(crate) use self::catalog::{Catalog, Target};
 pub(crate) use self::recovery::Recovery;
-pub(crate) use self::repository::{Repository, is_archive};
+pub(crate) use self::repository::{Repository, is_archive, list_archives};
 pub use self::writer::run;

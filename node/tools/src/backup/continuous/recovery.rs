@@ -14,6 +14,7 @@ use strowger_cluster::online_copy::RowsFile;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::BlobId;
+use strowger_model::operations::lineage::{Lineage, LogPoint};
 use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_platform::blobs::BlobStore;
@@ -25,10 +26,17 @@ use super::catalog::{Catalog, Segment, Target, damaged_archive_error, read_error
 use super::head::{Base, Checkpoint};
 use super::repository::is_damage;
 use crate::backup::export::{self, ExportedState};
-use crate::backup::later_state::LaterState;
 use crate::backup::limits;
 use crate::backup::restore::restore_error;
 use crate::backup::voicemail::SampleCounts;
+
+/// The end of a timeline.
+pub(crate) struct Latest {
+    /// The latest state that can be replayed.
+    pub(crate) state: Option<(Replay, Lineage, LogPoint)>,
+    /// Why that is not the latest state that was archived.
+    pub(crate) damage: Option<String>,
+}
 
 /// Replays a timeline.
 pub(crate) struct Recovery<'a> {
@@ -76,32 +84,46 @@ impl<'a> Recovery<'a> {
             } else if is_beyond && after.index > from.index {
                 // An entry's time is known only after applying it. Its writes are still pending, so the export omits
                 // them.
-                exported = Some(export::write_rows(replay, AsOf::Committed, rows)?);
+                exported = Some(export::write_rows(replay, AsOf::Committed, rows, None)?);
                 Ok(())
             } else {
                 replay.commit()
             }
         })?;
-        exported.map_or_else(|| export::write_rows(&session.replay, AsOf::Committed, rows).map_err(restore_error), Ok)
+        exported
+            .map_or_else(|| export::write_rows(&session.replay, AsOf::Committed, rows, None).map_err(restore_error), Ok)
     }
 
-    /// Reads the erasures after log entry `since`, and the do-not-call lists, from the latest state that can be
-    /// replayed.
-    pub(crate) fn later_state(&mut self, since: u64) -> Result<LaterState, OperatorError> {
-        let (catalog, mut later) = (self.catalog, LaterState::after(since));
+    /// Replays as far as the archive allows.
+    pub(crate) fn latest(&mut self) -> Result<Latest, OperatorError> {
+        let catalog = self.catalog;
         let reached = self.session.as_ref().map(|session| session.index);
-        warn_on_damage(self.load(|base| Some(base) > reached))?;
+        let damage = as_damage(self.load(|base| Some(base) > reached))?;
         let Some(mut session) = self.session.take() else {
-            return Ok(later);
+            return Ok(Latest { state: None, damage: damage.or(Some("it has no complete base backup".to_owned())) });
         };
-        warn_on_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
-        warn_on_damage(catalog.head_error.clone().map_or(Ok(()), |reason| Err(damaged_archive_error(reason))))?;
-        if session.verified.index >= since {
-            later
-                .read_replay(&session.replay, session.verified.index, catalog.valid_until(session.verified))
-                .map_err(restore_error)?;
-        }
-        Ok(later)
+        // A damaged base backup does not matter if the log of an older one reaches the end.
+        let damage = as_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?.or(catalog.head_error.clone());
+        let (index, at) = (session.verified.index, catalog.valid_until(session.verified));
+        let lineage = session.state.read().meta.lineage.clone();
+        let point = LogPoint { cluster: catalog.head.cluster.clone(), index, at };
+        Ok(Latest { state: Some((session.replay, lineage, point)), damage })
+    }
+
+    /// Replays the log from the last base backup but one, so that it covers a day, and writes the resulting rows to the
+    /// file `rows`. Also returns the numbers of entries replayed and of state hashes matched.
+    pub(crate) fn replay_last_day(&mut self, rows: &Path) -> Result<(ExportedState, u64, u64), OperatorError> {
+        let (catalog, last) = (self.catalog, self.catalog.last());
+        let start = catalog.head.window_start().map_or(u64::MAX, |base| base.point.index);
+        let newest_build = catalog.head.bases.last().map(|base| &base.build);
+        let bases = catalog.head.bases.iter().rev();
+        let base =
+            bases.take_while(|base| base.point.index >= start && Some(&base.build) == newest_build).take(2).last();
+        let base = base.ok_or_else(|| catalog.out_of_range(Target::Latest))?;
+        let mut session = Session::load(catalog, base, self.scratch)?;
+        session.advance(last, |_, _, _| Ok(()))?;
+        let exported = export::write_rows(&session.replay, AsOf::Committed, rows, None).map_err(restore_error)?;
+        Ok((exported, last.index - base.point.index, session.matched))
     }
 
     /// Switches to the newest intact base backup whose index satisfies `predicate`, if any.
@@ -187,12 +209,16 @@ impl<'a> Recovery<'a> {
 
 /// Downgrades an archive damage error to a warning. Used for objects that the restored state does not depend on.
 fn warn_on_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
+    if let Some(damage) = as_damage(result)? {
+        eprintln!("warning: {} {damage}", code::BACKUP_ARCHIVE_DAMAGED);
+    }
+    Ok(())
+}
+
+fn as_damage(result: Result<(), OperatorError>) -> Result<Option<String>, OperatorError> {
     match result {
-        Err(error) if error.code == code::BACKUP_ARCHIVE_DAMAGED => {
-            eprintln!("warning: {} {}", error.code, error.what);
-            Ok(())
-        }
-        other => other,
+        Err(error) if error.code == code::BACKUP_ARCHIVE_DAMAGED => Ok(Some(error.what)),
+        other => other.map(|()| None),
     }
 }
 
@@ -206,6 +232,8 @@ struct Session<'a> {
     index: u64,
     /// The last checkpoint that was reproduced.
     verified: Checkpoint,
+    /// The number of checkpoints that were reproduced.
+    matched: u64,
 }
 
 impl<'a> Session<'a> {
@@ -216,7 +244,8 @@ impl<'a> Session<'a> {
             let rows = catalog.timeline.get(&base.part(part)).map_err(read_error)?;
             replay.add_rows(&rows).map_err(restore_error)?;
         }
-        let mut session = Self { catalog, base, replay, state, index: base.point.index, verified: base.point };
+        let mut session =
+            Self { catalog, base, replay, state, index: base.point.index, verified: base.point, matched: 0 };
         session.replay.load().map_err(|reason| session.mismatch_error(&reason))?;
         Ok(session)
     }
@@ -245,7 +274,7 @@ impl<'a> Session<'a> {
             // A mismatch is not an error yet: the checkpoint may come from a node that had diverged. The hash is
             // cumulative, so a later match verifies these entries too.
             if self.catalog.checkpoints.get(&self.index) == Some(&self.point()) {
-                self.verified = self.point();
+                (self.verified, self.matched) = (self.point(), self.matched + 1);
             }
         }
         if self.point() != to {

@@ -3,6 +3,7 @@
 //! | Name | Content |
 //! |---|---|
 //! | `head` | the [`Head`] of the current timeline |
+//! | `lineage.json` | the cluster's id and ancestors, unencrypted, so that a restore of an ancestor finds its successors |
 //! | `timelines/T` | a copy of the head of timeline T, from when its base backups last changed or it ended |
 //! | `T/base/INDEX-ID-PART` | part 0 lists the recordings and attachments of a base backup; the others are its rows |
 //! | `T/log/FIRST-LAST-TIME-HASH` | log entries, and the state's time and hash after them, or zeros |
@@ -10,7 +11,7 @@
 //! | `T/attachments/ID` | the content of an attachment |
 //! | `T/blobs/BLOB` | an audio file of the site |
 //!
-//! Each is sealed with the backup key and authenticated with its name, so a truncated, altered, renamed or foreign object
+//! Each other object is sealed with the backup key and authenticated with its name, so a truncated, altered, renamed or foreign object
 //! fails to open.
 
 use std::io::{self, ErrorKind};
@@ -18,18 +19,21 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use strowger_model::encoding::{decode, encode};
+use strowger_model::operations::lineage::Lineage;
 use strowger_platform::object_store::{Backend, HIDDEN, LOCKED};
 use strowger_platform::secrets::SealKey;
 use strowger_supervisor::task;
 
 use super::head::{FORMAT, Head};
+use crate::backup::encryption::BackupKey;
 use crate::backup::limits;
 
 const PREFIX: &str = "strowger-";
 /// Cleanup of a directory stops after this many locked objects, since newer ones are likely locked too.
 const LOCKED_MAX: usize = 64;
-const KEY_ID_CONTEXT: &str = "strowger 2026 id of a backup key";
+const LINEAGE: &str = "lineage.json";
 
 /// A cluster's archive, or one timeline of it. Its methods block, and their errors name the object.
 #[derive(Clone)]
@@ -45,6 +49,32 @@ pub(crate) fn is_archive(directory: &Path) -> bool {
     entries.any(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX) && entry.path().is_dir())
 }
 
+/// The content of `lineage.json`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ArchiveOwner {
+    pub(crate) cluster: String,
+    pub(crate) lineage: Lineage,
+}
+
+/// The key id and owner of each archive at a destination. Archives of version 0.2 do not name their owner.
+pub(crate) fn list_archives(backend: &Backend) -> io::Result<Vec<(String, Option<ArchiveOwner>)>> {
+    let mut archives = Vec::new();
+    for directory in backend.directories(PREFIX)? {
+        let id = directory.strip_prefix(PREFIX).filter(|id| id.len() == 16 && hex::decode(id).is_ok());
+        let Some(id) = id else { continue };
+        let owner = match backend.get(&format!("{directory}/{LINEAGE}"), limits::PART_BYTES as u64) {
+            Ok(json) => Some(
+                serde_json::from_slice(&json)
+                    .map_err(|error| io::Error::other(format!("{directory}/{LINEAGE}: {error}")))?,
+            ),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => return Err(error),
+        };
+        archives.push((id.to_owned(), owner));
+    }
+    Ok(archives)
+}
+
 /// True for a missing or corrupt object, as opposed to an outage.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidData)
@@ -57,14 +87,12 @@ pub(super) fn name_fields<const N: usize>(name: &str) -> Option<[u64; N]> {
 }
 
 impl Repository {
-    /// Returns `None` if `key` is not a valid backup key in text form.
-    pub(crate) fn new(backend: Backend, key: &str) -> Option<Self> {
-        let id = blake3::derive_key(KEY_ID_CONTEXT, key.to_ascii_lowercase().as_bytes());
-        Some(Self {
-            backend: Arc::new(backend),
-            key: Arc::new(SealKey::parse(key)?),
-            prefix: format!("{PREFIX}{}", hex::encode(&id[..8])),
-        })
+    pub(crate) fn new(backend: Backend, key: &BackupKey) -> Self {
+        Self { backend: Arc::new(backend), key: Arc::new(key.cipher()), prefix: format!("{PREFIX}{}", key.id()) }
+    }
+
+    pub(super) fn put_owner(&self, owner: &ArchiveOwner) -> io::Result<()> {
+        self.with_object(LINEAGE, |name| self.backend.replace(name, &serde_json::to_vec(owner)?))
     }
 
     pub(super) fn timeline(&self, number: u64) -> Self {

@@ -19,8 +19,9 @@ use super::repository::Repository;
 /// `bases`.
 fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
     let directory = tempfile::tempdir().expect("a directory");
-    let archive = Repository::new(Backend::Directory(directory.path().into()), &format!("swk1.{}", "07".repeat(32)));
-    let (timeline, mut head) = (archive.expect("a key").timeline(1), Head::default());
+    let key = crate::backup::encryption::BackupKey::parse(&format!("swk1.{}", "07".repeat(32))).expect("a key");
+    let archive = Repository::new(Backend::Directory(directory.path().into()), &key);
+    let (timeline, mut head) = (archive.timeline(1), Head::default());
     for (index, at) in (10..).step_by(10).zip(times) {
         let point = Checkpoint { index, at: TimeMs(*at), hash: 1 };
         timeline.put(&Segment { first: index - 9, end: point }.name(), b"").expect("written");

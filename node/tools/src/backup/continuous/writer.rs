@@ -21,8 +21,9 @@ use tokio::task::JoinSet;
 use super::catalog::Segment;
 use super::head::{Base, Checkpoint, FORMAT, Head};
 use super::monitor::{self, Samples};
-use super::repository::{Repository, is_damage};
+use super::repository::{ArchiveOwner, Repository, is_damage};
 use super::{attachments, audio, base};
+use crate::backup::encryption::BackupKey;
 use crate::backup::limits;
 
 /// The pause between rounds while there is no recovery window.
@@ -30,18 +31,19 @@ const STARTUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs on every node that has a `[backup]` section, until it is fenced.
 pub async fn run(context: Arc<NodeContext>, settings: Settings) {
-    let archive = Repository::new(settings.backend.clone(), &context.vault.export_key());
+    let archive = Repository::new(settings.backend.clone(), &BackupKey::from_vault(&context.vault));
     let interval = settings.interval;
     context.continuous_backup.send_modify(|progress| {
         progress.get_or_insert(Progress { confirmed: Instant::now(), index: 0, window: None });
     });
     let mut writer = Writer {
         context: Arc::clone(&context),
-        archive: archive.expect("a vault exports a valid key"),
+        archive,
         settings,
         samples: Samples::default(),
         seen: (None, Instant::now()),
         jobs: None,
+        is_owner_recorded: false,
     };
     let failure = watch::Sender::new(None);
     let rounds = async {
@@ -72,6 +74,7 @@ struct Writer {
     seen: (Option<Head>, Instant),
     /// Present while this node is the writer.
     jobs: Option<Jobs>,
+    is_owner_recorded: bool,
 }
 
 /// The writer's slow work, which must not delay the log. Dropping it aborts the tasks.
@@ -113,6 +116,12 @@ impl Writer {
             if !self.may_take_over(point)? {
                 return Ok(());
             }
+        }
+        if !self.is_owner_recorded || archived_head.is_none() {
+            let lineage = context.state.read().meta.lineage.clone();
+            let owner = ArchiveOwner { cluster: cluster.cluster_id().to_string(), lineage };
+            self.archive.run(move |archive| archive.put_owner(&owner)).await?;
+            self.is_owner_recorded = true;
         }
         let mut head = match archived_head {
             Some(head) if !has_forked => head,

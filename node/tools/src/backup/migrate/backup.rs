@@ -21,7 +21,7 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Oper
     let (from, to) = (&options.from, &options.to);
     let mut manifest = Manifest::read_any_level(from)?;
     manifest.verify_files(from)?;
-    if !RowsFile::is_postcard(&from.join(ROWS)) {
+    if manifest.key_id.is_some() || !RowsFile::is_postcard(&from.join(ROWS)) {
         return Err(already_current_error(from));
     }
     if options.discard_unapplied {

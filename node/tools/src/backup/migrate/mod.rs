@@ -105,7 +105,7 @@ fn convert_rows(
     file: &Path,
 ) -> Result<Counts, OperatorError> {
     let write_failed = |error: io::Error| unwritable_target_error(file, &error);
-    let mut writer = RowsWriter::create(file).map_err(write_failed)?;
+    let mut writer = RowsWriter::create(file, None).map_err(write_failed)?;
     let mut counts = Counts::new();
     for row in rows {
         let (key, value) = row.map_err(|reason| unreadable_source_error(source, &reason))?;

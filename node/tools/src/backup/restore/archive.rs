@@ -1,8 +1,5 @@
 //! `strowgerd restore` from the archive of a continuous backup.
 
-use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
-
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
@@ -12,14 +9,14 @@ use strowger_platform::object_store::Backend;
 use strowger_platform::operator_error::{OperatorError, code};
 
 use super::{
-    RestoreOptions, Restored, bootstrap_cluster, missing_files, prepare_data_dir, print_check, read_key_file,
-    restore_error, select_later,
+    RestoreOptions, Restored, bootstrap_cluster, configured_backend, missing_files, prepare_data_dir, print_check,
+    read_keys, read_later, restore_error,
 };
-use crate::backup::Manifest;
 use crate::backup::continuous::{Catalog, Recovery, Repository, Target};
-use crate::backup::later_state::LaterState;
+use crate::backup::later::Sources;
+use crate::backup::scratch::Scratch;
 
-/// Lists, verifies or restores the archive.
+/// Lists, verifies or restores the archive of the first key.
 pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let backend = match &options.from {
         Some(directory) => Some(Backend::Directory(directory.clone())),
@@ -27,8 +24,11 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     };
     let next = "specify a backup with --from, or the destination of a continuous backup in [backup] of the node file";
     let backend = backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
-    let key_file = required_key(options)?;
-    let catalog = open(backend, key_file, options.timeline)?;
+    let keys = read_keys(options)?;
+    let key = keys.first().ok_or_else(|| {
+        OperatorError::new(code::BACKUP_KEY, "a continuous backup is encrypted", "specify the key with --key")
+    })?;
+    let catalog = Catalog::open(&Repository::new(backend.clone(), key), options.timeline)?;
     let (cluster, name, zone) = catalog.cluster();
     let target = match (&options.until, options.until_entry) {
         (Some(text), _) => Target::Time(parse_time(text, zone)?),
@@ -52,68 +52,22 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     }
     let exported = recovery.export_rows(target, &rows)?;
     let manifest = exported.manifest(cluster, name, config.as_ref().map_or(1, |config| config.id));
-    let later = select_later(options, &manifest, recovery.later_state(manifest.position.index)?)?;
+    let mut sources = Sources::new(&manifest, &keys, &scratch.0);
+    sources.add_restored_archive((&backend, key), &catalog, &mut recovery)?;
+    let later = read_later(options, config.as_ref(), sources, &rows, |sources| sources.add_archives(&backend))?;
     // The files are staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) = recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(restore_error)?.len();
     missing_files::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
     let Some(config) = &config else {
-        print_check(&manifest, bytes, &later, &losses);
+        print_check(&manifest, bytes, &losses);
+        later.descriptions().for_each(|line| println!("later {line}"));
         return Ok(());
     };
     for directory in ["blobs", "recordings", "attachments"].into_iter().filter(|name| scratch.0.join(name).exists()) {
         std::fs::rename(scratch.0.join(directory), config.data.join(directory)).map_err(restore_error)?;
     }
-    let old_key = Some(read_key_file(key_file)?.0);
-    bootstrap_cluster(config, Restored { manifest, rows, bytes, samples, later, old_key })
-}
-
-/// For a snapshot restore: reads the state after the entry `since` from the archive configured in the node file.
-pub(super) fn later_state(
-    config: &NodeConfig,
-    key_file: Option<&Path>,
-    since: u64,
-) -> Result<LaterState, OperatorError> {
-    let Some((backend, key_file)) = configured_backend(config).zip(key_file) else {
-        return Ok(LaterState::after(since));
-    };
-    let (catalog, scratch) = (open(backend, key_file, None)?, Scratch::create(Some(&config.data))?);
-    let mut recovery = Recovery::new(&catalog, &scratch.0);
-    recovery.later_state(since)
-}
-
-/// Reads the later state from the archive given with `--erased`.
-pub(super) fn later_state_from_dir(
-    options: &RestoreOptions,
-    directory: &Path,
-    restored: &Manifest,
-) -> Result<LaterState, OperatorError> {
-    let catalog = open(Backend::Directory(directory.to_owned()), required_key(options)?, None)?;
-    let config = (!options.check).then(|| NodeConfig::load(&options.config)).transpose()?;
-    let scratch = Scratch::create(config.as_ref().map(|config| config.data.as_path()))?;
-    let later = Recovery::new(&catalog, &scratch.0).later_state(restored.position.index)?;
-    if catalog.cluster().0 != restored.cluster || later.position.is_none() {
-        let what = "this continuous backup has no newer state of the same cluster";
-        let next = "specify another backup with --erased";
-        return Err(OperatorError::new(code::USAGE, what, next).at(directory.display().to_string()));
-    }
-    Ok(later)
-}
-
-fn required_key(options: &RestoreOptions) -> Result<&Path, OperatorError> {
-    options.key.as_deref().ok_or_else(|| {
-        OperatorError::new(code::BACKUP_KEY, "a continuous backup is encrypted", "specify the key with --key")
-    })
-}
-
-fn configured_backend(config: &NodeConfig) -> Option<Backend> {
-    strowger_platform::http_client::proxy::install(config.proxy.clone());
-    config.backup.as_ref().map(|settings| settings.backend.clone())
-}
-
-fn open(backend: Backend, key_file: &Path, timeline: Option<u64>) -> Result<Catalog, OperatorError> {
-    let archive = Repository::new(backend, &read_key_file(key_file)?.1);
-    Catalog::open(&archive.expect("the key was parsed"), timeline)
+    bootstrap_cluster(config, Restored { manifest, rows, bytes, samples, later, old_key: Some(key.cipher()) })
 }
 
 /// Parses `--until`. A time without a UTC offset is interpreted in the site's time `zone`.
@@ -130,28 +84,6 @@ fn parse_time(text: &str, zone: &str) -> Result<TimeMs, OperatorError> {
             "use the site's local time, such as \"2026-03-01 14:30:00\", or add an offset: 2026-03-01T14:30:00+01:00";
         OperatorError::new(code::USAGE, format!("invalid or ambiguous time \"{text}\""), next)
     })
-}
-
-/// A private working directory, deleted on drop.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    /// Creates it in the data directory if one is given, and otherwise in the system's temporary directory.
-    fn create(data: Option<&Path>) -> Result<Self, OperatorError> {
-        let parent = data.map_or_else(std::env::temp_dir, Path::to_owned);
-        let path = parent.join(format!("strowger-restore-{}", rand::random::<u64>()));
-        let created = std::fs::DirBuilder::new().mode(0o700).create(&path);
-        created.map_err(|error| restore_error(error).at(path.display().to_string()))?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            eprintln!("cannot delete {}: {error}", self.0.display());
-        }
-    }
 }
 
 #[cfg(test)]

@@ -15,9 +15,9 @@ use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::AuditRow;
 use strowger_model::voicemail::mailbox::VoicemailRow;
-use strowger_platform::operator_error::{OperatorError, code, printable};
+use strowger_platform::operator_error::printable;
 
-use crate::backup::later_state::CarryOver;
+use super::CarryOver;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Target {
@@ -29,11 +29,11 @@ enum Target {
 
 /// The audit entries of the later deletions.
 #[derive(Default)]
-pub(crate) struct Deletions(BTreeMap<Target, AuditRow>);
+pub(super) struct Deletions(BTreeMap<Target, AuditRow>);
 
 impl Deletions {
     /// Records an audit entry if it is a successful deletion after the log entry `since`.
-    pub(crate) fn visit_audit(&mut self, since: u64, key: &[u8], value: &[u8]) -> Option<()> {
+    pub(super) fn visit_audit(&mut self, since: u64, key: &[u8], value: &[u8]) -> Option<()> {
         if u64::from_be_bytes(*key.first_chunk()?) <= mint(since, u16::MAX) {
             return None;
         }
@@ -49,24 +49,21 @@ impl Deletions {
         Some(())
     }
 
-    /// Excludes mistaken deletions, by target ID or `all`.
-    pub(crate) fn skip(&mut self, ids: &[String]) -> Result<(), OperatorError> {
-        let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.target == id);
-        if let Some(id) = ids.iter().find(|id| !is_known(id)) {
-            let what = format!("no deletion of {} is known after the restored state", printable(id));
-            let next = "restore a state from before the deletion; --check lists the later ones";
-            return Err(OperatorError::new(code::USAGE, what, next));
-        }
-        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.target));
-        Ok(())
+    pub(super) fn contains(&self, id: &str) -> bool {
+        self.0.values().any(|row| row.target == id)
     }
 
-    pub(crate) fn descriptions(&self) -> impl Iterator<Item = String> {
+    /// Excludes mistaken deletions, by target ID or `all`.
+    pub(super) fn skip(&mut self, ids: &[String]) {
+        self.0.retain(|_, row| !ids.iter().any(|id| id == "all" || *id == row.target));
+    }
+
+    pub(super) fn descriptions(&self) -> impl Iterator<Item = String> {
         self.0.values().map(describe)
     }
 
     /// Adds the commands that delete a restored row, if it was deleted later.
-    pub(crate) fn reapply(&self, table: Table, value: &[u8], carry_over: &mut CarryOver) -> Option<()> {
+    pub(super) fn reapply(&self, table: Table, value: &[u8], carry_over: &mut CarryOver) -> Option<()> {
         self.0.first_key_value()?;
         let (entry, command) = match table {
             Table::Conversation | Table::ClosedConversation => {
@@ -148,10 +145,11 @@ mod tests {
             };
             deletions.visit_audit(5, &mint(index, 0).to_be_bytes(), &encode_row(&row));
         }
-        assert!(deletions.skip(&["int_1".to_owned()]).is_err());
-        assert!(deletions.skip(&["case_3".to_owned()]).is_ok());
+        assert!(!deletions.contains("int_1") && deletions.contains("case_3"));
+        deletions.skip(&["case_3".to_owned()]);
         let remaining = Vec::from_iter(deletions.0.values().map(|row| row.target.as_str()));
         assert_eq!(remaining, ["int_2", "rec_5", "rec_6"]);
-        assert!(deletions.skip(&["all".to_owned()]).is_ok() && deletions.0.is_empty());
+        deletions.skip(&["all".to_owned()]);
+        assert!(deletions.0.is_empty());
     }
 }

@@ -18,7 +18,7 @@ use strowger_model::crm::erasure::{ManualAction, OriginalErasure};
 use strowger_model::crm::shared_address::{SharedAddresses, own_addresses};
 use strowger_model::crm::{Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys};
 use strowger_model::encoding::{decode_row, encode_row};
-use strowger_model::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
+use strowger_model::ids::{ClientName, CustomerId, ErasureId, TenantId};
 use strowger_model::keys::{secret_key, tombstone_secret};
 use strowger_model::limits::ERASURES;
 use strowger_model::number::E164;
@@ -29,19 +29,13 @@ use strowger_model::recording::RecordingRow;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
 use strowger_platform::operator_error::printable;
-use strowger_platform::secrets::{SealKey, Vault};
 use strowger_platform::tombstones::TombstoneKey;
 
-use crate::backup::later_state::{CarryOver, LaterState};
-
-/// Splits the row key of a secret into tenant and name.
-pub(crate) fn parse_secret_key(key: &[u8]) -> Option<(TenantId, Extension)> {
-    let (tenant, name) = std::str::from_utf8(key).ok()?.split_once('\0')?;
-    Some((TenantId::from(tenant), Extension::from(name)))
-}
+use super::CarryOver;
+use super::state::LaterState;
 
 /// Describes an erasure for the operator.
-pub(crate) fn describe(row: &ErasureRow) -> String {
+pub(super) fn describe(row: &ErasureRow) -> String {
     format!("erasure {} of {} by {}", row.id, row.requested_at, printable(&row.by))
 }
 
@@ -56,7 +50,7 @@ enum Subject {
 }
 
 /// Searches the restored rows for erased data subjects.
-pub(crate) struct Search<'a> {
+pub(super) struct Search<'a> {
     later: &'a LaterState,
     keys: BTreeMap<TenantId, TombstoneKey>,
     /// The latest erasure for each tombstone, by client scope.
@@ -69,16 +63,10 @@ pub(crate) struct Search<'a> {
     shared: BTreeMap<(ErasureId, Subject), SharedAddresses>,
     /// Address owners that still exist in the later state, and so are not the erased subject.
     conflicts: BTreeMap<ErasureId, CustomerId>,
-    /// The number of pending erasures, which may not exceed `ERASURES`.
-    pending: usize,
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(later: &'a LaterState, vault: &Vault, old_key: Option<&SealKey>) -> Self {
-        let keys = later.keys.iter().filter_map(|(tenant, sealed)| {
-            let sealed = vault.reseal(old_key?, tenant, &tombstone_secret(), sealed)?;
-            Some((tenant.clone(), vault.open_tombstone_key(tenant, &sealed)?))
-        });
+    pub(super) fn new(later: &'a LaterState) -> Self {
         let mut erasures: BTreeMap<Tombstone, BTreeMap<_, _>> = BTreeMap::new();
         for row in later.erasures.values() {
             for tombstone in &row.tombstones {
@@ -87,23 +75,21 @@ impl<'a> Search<'a> {
         }
         Self {
             later,
-            keys: keys.collect(),
+            keys: later.tombstone_keys(),
             erasures,
             sites: BTreeMap::new(),
             found: BTreeMap::new(),
             owned: BTreeMap::new(),
             shared: BTreeMap::new(),
             conflicts: BTreeMap::new(),
-            pending: 0,
         }
     }
 
     /// Inspects a restored row. Relies on site rows being visited before the rows that depend on them, with the newest
     /// site version last.
-    pub(crate) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
+    pub(super) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
         self.erasures.first_key_value()?;
         match table {
-            Table::Erasure => self.pending += 1,
             Table::Site => {
                 let row: SiteRow = decode_row(value)?;
                 self.sites.insert(row.site.tenant.clone(), row.site);
@@ -261,18 +247,15 @@ impl<'a> Search<'a> {
     }
 
     /// Adds the commands and rows that reapply the erasures. Returns the number of erasures that need no manual action.
-    pub(crate) fn finish(mut self, vault: &Vault, carry_over: &mut CarryOver) -> usize {
+    pub(super) fn finish(mut self, carry_over: &mut CarryOver) -> usize {
         for (tenant, key) in &self.keys {
-            carry_over.rows.push((
-                Table::Secret,
-                (secret_key(tenant, &tombstone_secret()), vault.seal_tombstone_key(tenant, key)),
-            ));
+            carry_over.secrets.entry(secret_key(tenant, &tombstone_secret())).or_insert(Some(key.0.to_vec()));
         }
         let mut reapplied = 0;
-        for (offset, row) in (0..).zip(self.later.erasures.values()) {
+        for row in self.later.erasures.values() {
             let subjects =
                 &self.found.remove(&row.id).unwrap_or_default() - &self.owned.remove(&row.id).unwrap_or_default();
-            let has_capacity = self.pending + subjects.len() <= ERASURES;
+            let has_capacity = carry_over.pending_erasures + subjects.len() <= ERASURES;
             let blocker = match self.conflicts.get(&row.id) {
                 _ if !self.keys.contains_key(&row.tenant) => Some("it needs the backup key".to_owned()),
                 _ if !has_capacity => Some(format!("at most {ERASURES} can be pending")),
@@ -284,15 +267,16 @@ impl<'a> Search<'a> {
             };
             if subjects.is_empty() && blocker.is_none() {
                 // Keep the erasure row even though nothing matched, because the e-mail connector needs its tombstones
-                // to skip this sender. The row gets a new id, because the new cluster would allocate the old one again.
-                let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - offset);
+                // to skip this sender. Its id is one of the new timeline, so that the next restore sees it as later.
+                let id = ErasureId(ErasureId::from_parts(carry_over.first_index, u32::MAX).0 - carry_over.receipts);
+                carry_over.receipts += 1;
                 let mut row = ErasureRow {
                     id,
-                    original_id: row.original_id.or(Some(row.id)),
+                    original_id: Some(row.id),
                     subject: None,
                     cursor: None,
                     held: Vec::new(),
-                    index: self.later.since,
+                    index: carry_over.first_index,
                     is_customer_deleted: true,
                     erased_at: row.erased_at.or(Some(row.requested_at)),
                     ..row.clone()
@@ -303,8 +287,8 @@ impl<'a> Search<'a> {
                     row.manual_actions.push(backlog);
                 }
                 // An unconfirmed erasure stays pending, because only a purge can confirm it.
-                let (table, key) = if row.confirmed_at.is_none() && self.pending < ERASURES {
-                    self.pending += 1;
+                let (table, key) = if row.confirmed_at.is_none() && carry_over.pending_erasures < ERASURES {
+                    carry_over.pending_erasures += 1;
                     (Table::Erasure, id.0.to_be_bytes().to_vec())
                 } else {
                     (Table::Erased, keys::completed_erasure(&row.tenant, id))
@@ -312,7 +296,7 @@ impl<'a> Search<'a> {
                 carry_over.rows.push((table, (key, encode_row(&row))));
             }
             for subject in subjects.into_iter().filter(|_| has_capacity) {
-                self.pending += 1;
+                carry_over.pending_erasures += 1;
                 let shared = self.shared.remove(&(row.id, subject.clone())).unwrap_or_default();
                 carry_over
                     .add_change(&row.tenant, CrmChange::Erase(EraseRequest { shared, ..subject.into_request(row) }));
@@ -335,7 +319,7 @@ impl Subject {
 
     fn into_request(self, erasure: &ErasureRow) -> EraseRequest {
         let original = OriginalErasure {
-            id: erasure.original_id.unwrap_or(erasure.id),
+            id: erasure.id,
             requested_at: erasure.requested_at,
             by: erasure.by.clone(),
             client: erasure.client.clone(),
@@ -383,10 +367,8 @@ mod tests {
 
     #[test]
     fn erasure_is_reapplied_but_spares_former_number_owner() {
-        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
-        later.keys.insert("t".into(), vault.seal_tombstone_key(&"t".into(), &key));
-        later.visit_row(Table::Customer, b"renumbered", b"");
+        let (mut later, key) = (LaterState::default(), TombstoneKey([7; 32]));
+        later.visit_row(Table::Customer, b"renumbered", b"", &[]);
         let tombstones = [
             key.hash_customer(&"erased".into()),
             key.hash_number(number(2)),
@@ -399,16 +381,18 @@ mod tests {
                 Table::Erased,
                 b"",
                 &encode_row(&serde_json::from_value::<ErasureRow>(row).expect("an erasure")),
+                &[],
             );
         }
-        assert_eq!(Search::new(&later, &vault, None).finish(&vault, &mut CarryOver::default()), 0);
+        assert_eq!(Search::new(&later).finish(&mut CarryOver::default()), 0, "no erasure is reapplied without the key");
 
-        let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
+        later.credentials.secrets.insert(("t".into(), tombstone_secret()), Some(key.0.to_vec()));
+        let mut search = Search::new(&later);
         for (last, id) in (1..).zip(["erased", "removed", "renumbered", "other"]) {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(last)));
         }
         let mut carry_over = CarryOver::default();
-        assert_eq!(search.finish(&vault, &mut carry_over), 3);
+        assert_eq!(search.finish(&mut carry_over), 3);
         let erased = carry_over.commands.iter().map(|command| match command {
             Command::Crm { change: CrmChange::Erase(request), .. } => {
                 request.original.as_ref().and(request.customer.clone())
@@ -417,8 +401,9 @@ mod tests {
         });
         assert_eq!(Vec::from_iter(erased), [Some("erased".into()), Some("removed".into())]);
         assert!(carry_over.report[2].contains("customer renumbered"));
-        assert_eq!(Vec::from_iter(carry_over.rows.iter().map(|row| row.0)), [Table::Secret, Table::Erasure]);
-        let (_, (_, receipt)) = &carry_over.rows[1];
+        assert_eq!(Vec::from_iter(carry_over.rows.iter().map(|row| row.0)), [Table::Erasure]);
+        assert_eq!(carry_over.secrets.len(), 1, "the tombstone key is kept");
+        let (_, (_, receipt)) = &carry_over.rows[0];
         let receipt: ErasureRow = decode_row(receipt).expect("an erasure");
         assert_eq!(receipt.original_id, Some(ErasureId::from_parts(5, 0)));
         assert_eq!(receipt.confirmed_at, None);
@@ -426,11 +411,10 @@ mod tests {
 
     #[test]
     fn shared_number_erasure_keeps_its_client_scope() {
-        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let (mut later, key) = (LaterState::after(1), TombstoneKey([7; 32]));
+        let (mut later, key) = (LaterState::default(), TombstoneKey([7; 32]));
         let (tenant, address) = (TenantId::from("t"), number(1).to_string());
         let [acme, beta] = ["acme", "beta"].map(ClientName::from);
-        later.keys.insert(tenant.clone(), vault.seal_tombstone_key(&tenant, &key));
+        later.credentials.secrets.insert((tenant.clone(), tombstone_secret()), Some(key.0.to_vec()));
         for (index, client) in [(2, &acme), (3, &beta)] {
             let mut tombstones = vec![key.hash_unlinked(&address, Some(client))];
             tombstones.extend((index == 2).then(|| key.hash_customer(&"erased".into())));
@@ -438,9 +422,9 @@ mod tests {
                 "id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": tombstones, "client": client,
             });
             let row: ErasureRow = serde_json::from_value(row).expect("an erasure");
-            later.visit_row(Table::Erased, b"", &encode_row(&row));
+            later.visit_row(Table::Erased, b"", &encode_row(&row), &[]);
         }
-        let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
+        let mut search = Search::new(&later);
         search.sites.insert(tenant.clone(), Arc::default());
         for id in ["erased", "relative"] {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(1)));
@@ -449,7 +433,7 @@ mod tests {
             search.visit_addresses(&tenant, client, &[&address]);
         }
         let mut carry_over = CarryOver::default();
-        assert_eq!(search.finish(&vault, &mut carry_over), 2);
+        assert_eq!(search.finish(&mut carry_over), 2);
         let scopes = carry_over.commands.into_iter().map(|command| match command {
             Command::Crm { change: CrmChange::Erase(request), .. } => {
                 (request.shared, request.is_unlinked, request.client)
