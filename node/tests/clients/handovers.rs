@@ -355,6 +355,50 @@ async fn rollback_neither_reverts_nor_reuses_sip_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn extension_loses_its_previous_holders_settings_until_rollback() {
+    let centre = Centre::new().await;
+    let context = &centre.bench.context;
+    let apply = async |agent: &str, email: &str| {
+        let extra = format!(
+            "[[extension]]\nrange = \"1500\"\n[[mailbox]]\nextension = \"1500\"\npin = \"471182\"\nemail = \"{email}\"\n\
+             {agent}[[hours]]"
+        );
+        centre.apply("[[hours]]", &extra).await
+    };
+    let agent = |id: &str| format!("[[agent]]\nid = \"{id}\"\nextension = \"1500\"\nqueues = [\"main\"]\n");
+    let settings = || {
+        let spec = context.state.read().mailbox_spec(&("demo".into(), "1500".into())).cloned().expect("a mailbox");
+        let credentials = context.vault.credentials(&*context.cluster.rows(), &"demo".into(), &"1500".into());
+        (spec.pin, spec.email, credentials.expect("a password").ha1.clone())
+    };
+    apply(&agent("amy"), "amy@example.org").await;
+    let amy = settings();
+    assert!(amy.0.is_some() && amy.1.is_some());
+
+    let change = apply(&agent("bob"), "amy@example.org").await;
+    assert_eq!(text_at(&change, "/generated/0/extension"), "1500");
+    assert!(change["warnings"].to_string().contains("(SIP password, voicemail PIN, e-mail address)"), "{change}");
+    let bob = settings();
+    assert!(bob.0.is_none() && bob.1.is_none() && bob.2 != amy.2);
+    centre.post("/v1/site/rollback", json!({})).await;
+    assert_eq!(settings(), amy);
+
+    apply("", "amy@example.org").await;
+    apply(&agent("cat"), "cat@example.org").await;
+    let cat = settings();
+    assert!(cat.0.is_none() && cat.1.as_deref() == Some("cat@example.org") && cat.2 != amy.2);
+    apply("", "cat@example.org").await;
+    assert_eq!(settings(), cat, "the file still lists the first holder's PIN");
+
+    let invitation = centre.post("/v1/users", json!({"name": "dan", "role": "user", "extension": "1500"})).await;
+    assert!(text_at(&invitation, "/warning").contains("(SIP password, e-mail address)"), "{invitation}");
+    let dan = settings();
+    assert!(dan.0.is_none() && dan.1.is_none() && dan.2 != cat.2);
+    apply("", "cat@example.org").await;
+    assert_eq!(settings(), dan);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn late_review_is_not_credited_to_reused_agent_id() {
     let bench = Bench::with_two_clients(EXTRA_CONFIG, &[]).await;
     let call = recorded_call(&bench).await;

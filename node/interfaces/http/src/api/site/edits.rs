@@ -216,6 +216,7 @@ pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<a
         change.warnings.retain(|warning| {
             warning.starts_with(versions::VOICEMAIL_WARNING)
                 || warning.starts_with(super::ownership_changes::VOICEMAIL_WARNING)
+                || warning.starts_with(super::predecessors::WARNING)
         });
     }
     Ok(Json(change))

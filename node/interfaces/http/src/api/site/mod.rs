@@ -5,6 +5,7 @@ pub mod edits;
 pub mod files;
 pub mod history;
 mod ownership_changes;
+pub mod predecessors;
 pub mod secret_history;
 pub mod versions;
 

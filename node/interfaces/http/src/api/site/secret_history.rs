@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::ids::{Extension, TenantId};
 use strowger_model::keys::{
     VERSIONED_SECRET_PREFIX, account_secret, lookup_secret, parse_versioned_secret, secret_key, versioned_secret,
-    webhook_secret,
+    versioned_secret_prefix, webhook_secret,
 };
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_model::site::Site;
 use strowger_model::site::row::SiteRow;
-use strowger_platform::secrets::Vault;
+use strowger_platform::secrets::{Credentials, Vault};
 use strowger_service::NodeContext;
 use strowger_site::range;
 use strowger_site::stored_files::SecretOwner;
@@ -70,6 +70,27 @@ pub(crate) fn secrets_to_restore(context: &NodeContext, earlier: &Site, version:
     let changed = changed.iter().filter(|name| active.contains(*name));
     let lines = describe(changed);
     RestoredSecrets { secrets, lines }
+}
+
+/// The SIP credentials that an extension had in a site version.
+pub(super) fn credentials_at(
+    context: &NodeContext,
+    tenant: &TenantId,
+    extension: &Extension,
+    version: u64,
+) -> Option<Credentials> {
+    let rows = context.cluster.rows();
+    let store = SecretStore { vault: &context.vault, rows: &*rows, tenant };
+    let prefix = secret_key(tenant, &versioned_secret_prefix(extension));
+    let before = secret_key(tenant, &versioned_secret(extension, version.saturating_sub(1)));
+    let sealed = match rows.scan(Table::Secret, &prefix, Some(&before), 1).pop() {
+        Some((key, sealed)) => {
+            let archived = Extension::from(std::str::from_utf8(&key).ok()?.split_once('\0')?.1);
+            context.vault.rename(tenant, (&archived, extension), &sealed)?
+        }
+        None => store.active(extension)?,
+    };
+    context.vault.open_credentials(tenant, extension, &sealed)
 }
 
 /// Diff lines for the secrets that two versions both have, with different values.
@@ -194,7 +215,6 @@ mod tests {
     use strowger_model::ports::Row;
 
     use super::*;
-    use strowger_platform::secrets::Credentials;
 
     #[derive(Default)]
     struct Rows(BTreeMap<Vec<u8>, Vec<u8>>);

@@ -37,7 +37,7 @@ use strowger_site::script_versions::check_pinned_scripts;
 use strowger_site::{ParsedSite, sources, warnings};
 use strowger_supervisor::task;
 
-use super::{edits, files, secret_history};
+use super::{edits, files, predecessors, secret_history};
 use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
 use crate::api::ivr::tts::site_synthesizer;
 use crate::limits;
@@ -108,7 +108,9 @@ pub(crate) async fn submit(
     check_pinned_scripts(&before, &parsed.site).map_err(ApiError)?;
     let source = UploadedSiteFile { file: &file, text: &parsed.text };
     check_service_addresses(context, &parsed.site, Some(source)).await?;
+    let withheld = predecessors::withhold(context, &mut parsed, base);
     let mut plan = plan(context, &parsed.site, base);
+    plan.warnings.extend(withheld.warnings);
     plan.warnings.extend_from_slice(&parsed.ineffective);
     plan.add_phone_changes(context, &parsed.site);
     plan.add_voicemail_warning(context, &parsed.site);
@@ -119,7 +121,7 @@ pub(crate) async fn submit(
         fresh_passwords(context, &mut parsed)
     };
     let (secrets, mut generated) = seal_secrets(context, &parsed);
-    generated.extend(fresh);
+    generated.extend(fresh.into_iter().chain(withheld.passwords));
     plan.add_password_changes(context, &parsed, &secrets);
     if dry_run || (secrets.is_empty() && is_active(context, &parsed)) {
         return Ok(Json(plan.change(plan.base, true, Vec::new())));

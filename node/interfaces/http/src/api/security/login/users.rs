@@ -21,12 +21,13 @@ use strowger_platform::operator_error::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
-use strowger_service::reader::Reader;
+use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::login::credentials;
 use strowger_service::security::principal::set_audit_target;
 
 use super::cookie;
 use crate::api::security::tokens;
+use crate::api::site::predecessors::withhold_from_user;
 
 const AGENT_NUMBER_DIGITS_MAX: usize = 10;
 
@@ -76,6 +77,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
 
 pub async fn add(
     reader: Reader,
+    Bypass(context): Bypass,
     headers: HeaderMap,
     Body(request): Body<api::NewUser>,
 ) -> Result<Json<api::UserInvitation>, ApiError> {
@@ -86,16 +88,22 @@ pub async fn add(
     if !reader.has_level(2) {
         return Err(ApiError::upgrade_pending("users need feature level 2"));
     }
-    let warning = reader.check_extension_reuse(&new.access)?;
-    let name = new.access.name.clone();
+    let mut warning = reader.check_extension_reuse(&new.access)?;
+    let (name, extension) = (new.access.name.clone(), new.access.extension.clone());
     set_audit_target(&format!("{name} ({})", new.access.role_name()));
     reader.commit(&Command::UserAdd(Box::new(new))).await?;
     reader.wait_applied::<UserRow>(&name, |row| row.is_some()).await;
+    if let Some((extension, warning)) = extension.zip(warning.as_mut())
+        && let Some(withheld) = withhold_from_user(&context, &extension).await?
+    {
+        *warning = format!("{warning}. Also, {withheld}");
+    }
     Ok(Json(api::UserInvitation { warning, ..invitation(&reader, &headers, name, &secret) }))
 }
 
 pub async fn set(
     reader: Reader,
+    Bypass(context): Bypass,
     Path(name): Path<String>,
     Query(precondition): Query<UserPrecondition>,
     Body(edit): Body<api::UserEdit>,
@@ -117,7 +125,11 @@ pub async fn set(
     }
     reader.authorise_edit(&user, &new.access)?;
     set_audit_target(&format!("{} ({}; was {})", user.name(), describe(&new.access), describe(&user.access)));
+    let extension = new.access.extension.clone().filter(|extension| user.access.extension.as_ref() != Some(extension));
     reader.change_user(&user, UserChange::Access(Box::new(new))).await?;
+    if let Some(extension) = extension {
+        withhold_from_user(&context, &extension).await?;
+    }
     find(&reader, user.name())
 }
 
