@@ -2,7 +2,7 @@
 //!
 //! `AGENTS` sets the size, `SCALE` shortens the calls, and `SERVERS=strowger` omits the comparison.
 
-mod desktop;
+pub mod desktop;
 mod site;
 
 use std::fmt::Write as _;

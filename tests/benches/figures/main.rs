@@ -19,6 +19,7 @@ mod leader_failover;
 mod leads;
 mod pacing;
 mod queue;
+mod reads;
 mod rehearse;
 mod runner;
 mod scale;
@@ -54,6 +55,7 @@ const SECTIONS: &[SectionSpec] = &[
     ("takeover", 1, leader_failover::measure),
     ("queue", 2, queue::measure),
     ("console", 13, console::measure),
+    ("reads", 4, reads::measure),
     ("ami", 2, ami::measure),
     ("backup", 3, backup::measure),
     ("jobs", 5, jobs::measure),

@@ -26,7 +26,7 @@ const MIRRORED: [(&str, &str); 11] = [
     ("agent.js", "DISCOVERY_MS = 60_000;"),
     ("agent.js", "[link.learnNodes(), loadFaxLines()]"),
     ("agent.js", "every(POLL_MS, () => {\n    refresh();"),
-    ("agent.js", "await store.link.read('/v1/desk');"),
+    ("agent.js", "await store.link.readLive('/v1/desk');"),
     ("link.js", "!== 'interaction.message') this.#changed();"),
     ("desk/store.js", "POLL_MS = 2000;"),
     ("desk/inbox.js", "!hasInbox()) await sleep(POLL_MS);"),
@@ -147,10 +147,10 @@ impl Desktop {
     }
 
     fn refresh(&mut self) {
-        let (desk, now) = (self.get("/v1/desk"), Instant::now());
+        let (desk, now) = (self.get_live("/v1/desk"), Instant::now());
         if now >= self.directory_due || desk["state"] != self.desk["state"] {
             self.directory_due = now + PRESENCE;
-            self.get("/v1/desk/directory?q=");
+            self.get_live("/v1/desk/directory?q=");
         }
         if let Some(customer) = desk["card"]["customer"]["id"].as_str()
             && self.desk["card"]["customer"]["id"] != customer
@@ -167,6 +167,11 @@ impl Desktop {
     fn get(&self, path: &str) -> Value {
         self.shared.requests.fetch_add(1, Relaxed);
         body(path, self.api.get(path))
+    }
+
+    fn get_live(&self, path: &str) -> Value {
+        self.shared.requests.fetch_add(1, Relaxed);
+        body(path, self.api.get_local(path))
     }
 
     /// Sends a command for the current call.
