@@ -23,7 +23,7 @@ const DESKTOP_TIMEOUT: Duration = Duration::from_secs(16);
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay after a request that started no call, for example because the trunks were full.
 const DIAL_RETRY: Duration = Duration::from_secs(10);
-/// The delay if the cause needs an operator to fix it, such as an extension that may not dial out.
+/// The retry delay after a rejection that an operator must fix, such as an extension that may not dial out.
 const DIAL_RETRY_BLOCKED: Duration = Duration::from_secs(60);
 
 pub type AgentActor = EntityActor<Agent>;
@@ -139,7 +139,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             // Any entry may add a task, open the calling hours or empty a queue.
             let earliest = context.tick_after(DIAL_INTERVAL / 2);
             let next_entry = async {
-                let _turn = context.idle_dialers.acquire().await;
+                let _permit = context.idle_dialers.acquire().await;
                 applied.changed().await
             };
             let _ = timeout(wait, next_entry).await;

@@ -49,7 +49,7 @@ pub enum ArrivalPriority {
 pub struct ArrivalPermit {
     window: Arc<Mutex<Window>>,
     started_at: Instant,
-    /// The number in flight at that time, including this one.
+    /// The number of requests in flight at `started_at`, including this one.
     depth: usize,
 }
 

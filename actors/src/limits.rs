@@ -23,7 +23,7 @@ pub const EARLIEST_REJECTION_MS: u64 = 800;
 /// commit of its own.
 pub const ADMISSION_CONFIRM_DELAY: Duration = Duration::from_millis(50);
 
-/// How long a new owner waits for that confirmation from a previous owner, which may be alive.
+/// How long a new owner waits for the admission confirmation from a previous owner, which may be alive.
 pub const ADMISSION_CONFIRM_WAIT: Duration = Duration::from_secs(2);
 
 /// How long a rejection is retransmitted until its ACK (RFC 3261, timer H).
@@ -41,23 +41,23 @@ pub const ARRIVALS_INITIAL: f64 = 256.0;
 /// admits 70 calls per second.
 pub const ARRIVALS_MIN: f64 = 64.0;
 
-/// The limit while a socket is being flooded.
+/// The arrival limit while a socket is being flooded.
 pub const ARRIVALS_IN_FLOOD: f64 = 48.0;
 
-/// The lowest limit, reached only if every commit times out.
+/// The lowest arrival limit, reached only if every commit times out.
 pub const ARRIVALS_FLOOR: f64 = 4.0;
 
-/// The highest limit.
+/// The highest arrival limit.
 pub const ARRIVALS_MAX: f64 = 1_024.0;
 
-/// The increase per fast commit, which doubles the limit within a few seconds of load.
+/// The increase per fast commit, which doubles the arrival limit within a few seconds of load.
 pub const ARRIVALS_STEP: f64 = 0.25;
 
 /// Headroom above the limit, as a fraction, for challenged requests that return with credentials. Without it, most of
 /// the work already done for them would be wasted.
 pub const ARRIVALS_CHALLENGED_HEADROOM: f64 = 0.25;
 
-/// Commits up to this latency raise the limit.
+/// Commits up to this latency raise the arrival limit.
 pub const COMMIT_FAST: Duration = Duration::from_millis(300);
 
 /// Each commit with at least this latency lowers the limit by [`ARRIVALS_STEP`], if many requests were in flight. The
@@ -68,7 +68,7 @@ pub const COMMIT_SLOW: Duration = Duration::from_millis(450);
 /// soon hit [`ARRIVAL_TIMEOUT`].
 pub const COMMIT_LATE: Duration = Duration::from_millis(750);
 
-/// The commit latency that a cut aims for.
+/// The commit latency that a cut of the arrival limit aims for.
 pub const COMMIT_TARGET: Duration = Duration::from_millis(600);
 
 /// How often an actor reconciles without a wake-up, since wake-ups may be lost.
@@ -123,7 +123,7 @@ pub const RECONCILE_ROUNDS: usize = 8;
 
 /// The initial delay before retrying to resume a leg whose address or ports are still in use.
 pub const RESUME_RETRY_MIN: Duration = Duration::from_millis(1);
-/// The maximum delay between those retries.
+/// The maximum delay between attempts to resume a leg.
 pub const RESUME_RETRY_MAX: Duration = Duration::from_millis(10);
 
 /// How long a resumed leg waits for its old ports before it takes new ones.

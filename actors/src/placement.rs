@@ -65,7 +65,7 @@ impl ActorId {
             Self::Call(call) => return state.calls.get(call).map(|row| row.owner),
             Self::Trunk(key) => {
                 state.site(&key.0)?.trunks.get(&key.1)?;
-                (state.trunk_anchor(key), key.1.as_str())
+                (state.trunk_source_address(key), key.1.as_str())
             }
             Self::Queue((tenant, name)) => {
                 state.site(tenant)?.queues.get(name)?;

@@ -113,7 +113,7 @@ pub enum DtmfRecipient {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AudioMissing {
     pub recording: RecordingId,
-    /// No node has it any more. If false, the nodes that have it are only down.
+    /// No node has the recording any more. If false, the nodes that have it are only down.
     pub is_lost: bool,
 }
 
@@ -126,9 +126,9 @@ impl AudioMissing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AudioSaveResult {
     pub recording: RecordingId,
-    /// It is on two nodes, or on all if there are fewer.
+    /// The recording is on two nodes, or on all if there are fewer.
     pub is_replicated: bool,
-    /// It contains only silence.
+    /// The recording contains only silence.
     pub is_silent: bool,
 }
 
@@ -152,7 +152,7 @@ pub struct LegAnswer {
     /// Everything another node needs to resume the leg: the caller's INVITE with our answer, or the
     /// dialog.
     pub checkpoint: Vec<u8>,
-    /// Its signalling is encrypted.
+    /// The leg's signalling is encrypted.
     pub is_secure: bool,
 }
 

@@ -92,7 +92,7 @@ impl Target {
             }
             Self::Destination(key, uri) => {
                 let spec = state.site(&key.0)?.trunks.get(&key.1)?;
-                Some(Plan { trunk: Some(key.clone()), ..fixed(spec.qualify_s, uri, state.trunk_anchor(key))? })
+                Some(Plan { trunk: Some(key.clone()), ..fixed(spec.qualify_s, uri, state.trunk_source_address(key))? })
             }
         }
     }

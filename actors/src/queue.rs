@@ -67,8 +67,8 @@ impl Queue {
     fn check_overflow(&mut self, scope: &Scope, state: &State) {
         let overflowed = Counters::for_queue(state, &self.key).to_stats().overflowed;
         // The first reading is only a baseline, so that a restarted actor raises no alarm for old overflows.
-        let has_lost_caller = self.overflowed.replace(overflowed).is_some_and(|before| before < overflowed);
-        if has_lost_caller || self.dead_end_alarm.is_raised() {
+        let has_new_overflow = self.overflowed.replace(overflowed).is_some_and(|before| before < overflowed);
+        if has_new_overflow || self.dead_end_alarm.is_raised() {
             self.dead_end_alarm.set(scope, self.key.1.as_str(), dead_end(state, &self.key).map(Alarm::QueueDeadEnd));
         }
     }
@@ -151,8 +151,8 @@ fn next_threshold(state: &State, queue: &TenantKey<QueueName>, now: TimeMs) -> O
     let target_ms = site.queues.get(&queue.1)?.sl_ms;
     let thresholds = state.waiting_calls(queue).filter_map(|call| {
         let entered = call.queue_entry.as_ref()?.entered_at;
-        let goal_ms = site.tier_spec(call.tier.as_deref()).and_then(|tier| tier.goal_ms);
-        Some([target_ms, goal_ms.unwrap_or(target_ms)].map(|ms| entered.plus(ms)))
+        let tier_target_ms = site.tier_spec(call.tier.as_deref()).and_then(|tier| tier.goal_ms);
+        Some([target_ms, tier_target_ms.unwrap_or(target_ms)].map(|ms| entered.plus(ms)))
     });
     thresholds.flatten().filter(|at| *at > now).min()
 }
@@ -163,7 +163,7 @@ fn dead_end(state: &State, queue: &TenantKey<QueueName>) -> Option<Extension> {
     let Some(Target::Extension(extension)) = &spec.treatment.unstaffed else {
         return None;
     };
-    let is_empty = state.staffed_agents(queue).unwrap_or(0) == 0;
+    let is_unstaffed = state.staffed_agents(queue).unwrap_or(0) == 0;
     let rejection = state.extension_rejection(&(queue.0.clone(), extension.clone()));
-    (is_empty && rejection == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
+    (is_unstaffed && rejection == Some(Cause::NOT_REGISTERED)).then(|| extension.clone())
 }

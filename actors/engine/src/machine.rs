@@ -581,7 +581,7 @@ impl Engine {
             Command::CompareHashes => self.start_hash_comparison(),
             Command::NodeRepair { node } => self.node_repair(node),
             Command::HashReport { node, incarnation, index, hash } => self.record_hash(node, incarnation, index, hash),
-            Command::PhoneStatus(seen_at) => self.update_phone_reachability(seen_at),
+            Command::PhoneStatus(result) => self.update_phone_reachability(result),
             Command::HoursSet { tenant, site_version, times } => self.extend_open_times(&tenant, site_version, times),
             Command::Restored => {
                 self.mark_outboxes_unknown(rows);
@@ -599,13 +599,13 @@ impl Engine {
             Command::SipPasswordReset { tenant, extension, sealed, former } => {
                 self.reset_sip_password(&(tenant, extension), sealed, former)
             }
-            Command::ConfirmDate(seen_at) => self.confirm_date(seen_at),
+            Command::ConfirmDate(date) => self.confirm_date(date),
             Command::RaiseLevel { level } => self.raise_level(level),
             Command::NodeAlarms { node, incarnation, alarms } => self.node_alarms_reported(node, incarnation, alarms),
             Command::BotRecovered(tenant, bot) => self.bot_recovered(tenant, bot),
-            Command::DestinationStatus(seen_at) => self.record_destination_probe(seen_at),
+            Command::DestinationStatus(result) => self.record_destination_probe(result),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
-            Command::RegistrarStatus(seen_at) => self.update_trunk_registration(seen_at),
+            Command::RegistrarStatus(report) => self.update_trunk_registration(report),
             Command::Authored(authored) => self.execute_authored(rows, authored),
             Command::CompleteRequest(request) => self.complete_keyed_request(rows, *request),
             Command::TokenCreate { spec, ttl_ms, options } => self.create_token(spec, ttl_ms, options),

@@ -119,7 +119,7 @@ impl Engine {
         let indexes = self.rebuild_indexes();
         (self.state.moved, self.state.joined) = (indexes.moved, indexes.joined);
         (self.state.emergencies, self.state.undialled) = (indexes.emergencies, indexes.undialled);
-        (self.state.waiting, self.state.lines) = (indexes.waiting, indexes.lines);
+        (self.state.waiting, self.state.priority_indexes) = (indexes.waiting, indexes.priority_indexes);
         (self.state.extension_calls, self.state.stations) = (indexes.extension_calls, indexes.stations);
         let calls: Vec<CallId> = self.state.calls.keys().copied().collect();
         for call in calls {
@@ -134,7 +134,7 @@ impl Engine {
     }
 
     pub(crate) fn reindex_times(&mut self) {
-        self.state.lines = self.rebuild_indexes().lines;
+        self.state.priority_indexes = self.rebuild_indexes().priority_indexes;
         self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());
         self.state.dispatch = self.derived_dispatch();
         self.state.conversation_index = self.derived_conversation_index();

@@ -676,7 +676,7 @@ pub const ACK_LATE_MS: u64 = 1_000;
 
 /// How long a trunk's unacknowledged calls are suspected of being forged, after a call arrived while ACKs were overdue,
 /// ms.
-pub const FORGERY_SUSPICION_MS: u64 = 60_000;
+pub const SPOOFING_SUSPICION_MS: u64 = 60_000;
 /// During that time, unacknowledged calls count for at most 1/N of the trunk's channels.
 pub const SUSPECT_CHANNEL_DIVISOR: usize = 4;
 

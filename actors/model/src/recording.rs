@@ -218,7 +218,7 @@ impl RecordingRow {
     }
 
     /// The duration in ms that counts against the storage quota for recorded IVR answers; 0 for any other recording.
-    pub fn spoken_ms(&self) -> u64 {
+    pub fn recorded_answer_ms(&self) -> u64 {
         let ended_at = self.ended_at.filter(|_| self.variable.is_some());
         ended_at.map_or(0, |end| end.since(self.started_at))
     }

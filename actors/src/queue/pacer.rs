@@ -21,7 +21,7 @@ const RETRY: Backoff = Backoff::from_millis(400, 10_000);
 /// One pacing command can defer only a limited number of ineligible tasks. This is the delay before the next such
 /// command.
 const DEFER_INTERVAL: Duration = Duration::from_millis(50);
-/// The maximum number of such commands per round, so that other campaigns get their turn.
+/// The maximum number of pacing commands per round, so that other campaigns get their turn.
 const DEFER_COMMANDS: usize = 10;
 /// The pacer sleeps up to this long for a trunk slot instead of waiting for the next tick, so that the tick interval
 /// does not limit the call rate.
@@ -64,7 +64,7 @@ pub(super) async fn run(
         }
         if !is_active {
             let next_entry = async {
-                let _turn = context.idle_dialers.acquire().await;
+                let _permit = context.idle_dialers.acquire().await;
                 applied.changed().await
             };
             let _ = timeout(IDLE_INTERVAL, next_entry).await;

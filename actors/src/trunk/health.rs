@@ -12,7 +12,7 @@ use crate::hint::Hint;
 
 /// Consecutive rejected calls that raise the alarm.
 const REJECTIONS_MAX: usize = 3;
-/// Without further calls, that alarm clears after this time.
+/// Without further calls, the rejection alarm clears after this time.
 pub(super) const REJECTION_TTL: Duration = Duration::from_secs(3_600);
 /// How long a quality sample stays valid. Nodes send one for each minute in which they carried calls.
 const QUALITY_TTL: Duration = Duration::from_secs(70);
@@ -33,7 +33,7 @@ pub struct QualitySample {
 impl QualitySample {
     /// The percentage of poor intervals, or `None` if it warrants no alarm. The alarm is raised above 50 % and cleared
     /// at 25 %.
-    pub fn alarming_percent(&self, is_raised: bool) -> Option<u32> {
+    pub fn alarm_percent(&self, is_raised: bool) -> Option<u32> {
         let is_poor = match is_raised {
             true => self.poor * 4 > self.intervals,
             false => self.legs >= LEGS_MIN && self.poor * 2 > self.intervals,
@@ -90,7 +90,7 @@ impl Health {
             total.intervals += sample.intervals;
             total.poor += sample.poor;
         }
-        total.alarming_percent(is_raised).map(Alarm::TrunkQuality)
+        total.alarm_percent(is_raised).map(Alarm::TrunkQuality)
     }
 }
 

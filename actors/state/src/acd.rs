@@ -54,8 +54,8 @@ impl State {
         let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
             return Some("queue");
         };
-        let is_possible = self.is_caller_dialable(&row.tenant, &row.from, rule);
-        (!is_possible).then_some("route")
+        let is_dialable = self.is_caller_dialable(&row.tenant, &row.from, rule);
+        (!is_dialable).then_some("route")
     }
 
     pub fn known_agent(&self, key: &TenantKey<AgentId>) -> Result<&AgentRow, Rejection> {

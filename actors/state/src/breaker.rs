@@ -11,8 +11,8 @@ use crate::State;
 
 impl State {
     pub fn has_healthy_route(&self, site: &Site) -> bool {
-        site.routes.iter().filter(|route| route.permits(None)).flat_map(|route| &route.trunks).any(|choice| {
-            let trunk = (site.tenant.clone(), choice.value.clone());
+        site.routes.iter().filter(|route| route.permits(None)).flat_map(|route| &route.trunks).any(|entry| {
+            let trunk = (site.tenant.clone(), entry.value.clone());
             self.trunk_outage(&trunk).is_none() && self.trunks.get(&trunk).is_some_and(|row| !row.is_disabled)
         })
     }

@@ -11,17 +11,17 @@ impl State {
     /// When the leader should propose the next tick: at the earliest deadline, or slightly later if only stale ones are
     /// due.
     pub fn next_tick(&self) -> Option<TimeMs> {
-        let mut late: Option<TimeMs> = None;
+        let mut stale_tick: Option<TimeMs> = None;
         for (due, deadline) in &self.deadlines {
-            if late.is_some_and(|late| late <= *due) {
+            if stale_tick.is_some_and(|stale_tick| stale_tick <= *due) {
                 break;
             }
             if !self.is_stale_deadline(deadline) {
                 return Some(*due);
             }
-            late.get_or_insert(due.plus(limits::TICK_SLACK_MS));
+            stale_tick.get_or_insert(due.plus(limits::TICK_SLACK_MS));
         }
-        late
+        stale_tick
     }
 
     /// True for a deadline of a call that has ended.

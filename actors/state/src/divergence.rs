@@ -23,7 +23,7 @@ pub struct CompareRow {
     /// The index of the entry that started it; 0 before the first comparison.
     pub index: u64,
     pub at: TimeMs,
-    /// This replica's hash before that entry.
+    /// This replica's hash before the entry at `index`.
     pub hash: [u8; 16],
     /// The hashes that the nodes reported.
     #[serde(rename = "told")]

@@ -14,7 +14,7 @@ impl State {
             (rebuilt.emergencies == self.emergencies, "emergency calls"),
             (rebuilt.undialled == self.undialled, "undialled emergency calls"),
             (rebuilt.waiting == self.waiting, "waiting calls"),
-            (rebuilt.lines == self.lines, "queue positions"),
+            (rebuilt.priority_indexes == self.priority_indexes, "queue positions"),
             (rebuilt.extension_calls == self.extension_calls, "calls by extension"),
             (rebuilt.stations == self.stations, "agents by extension"),
         ] {
@@ -52,8 +52,8 @@ impl State {
         }
         if let Some(queue_entry) = call.queue_entry.as_ref().filter(|_| call.has_queue_position()) {
             let key = (call.tenant.clone(), queue_entry.queue.clone());
-            let line = self.lines.entry(key.clone()).or_default();
-            line.insert(queue_entry.priority, queue_entry.since, queue_entry.order);
+            let priority_index = self.priority_indexes.entry(key.clone()).or_default();
+            priority_index.insert(queue_entry.priority, queue_entry.since, queue_entry.order);
             self.waiting.entry(key).or_default().insert(queue_entry.order, id);
         }
         for leg in call.legs.iter().filter(|leg| leg.is_live()) {

@@ -39,8 +39,9 @@ impl State {
                 violations.push(format!("{} belongs to {}, which is down", call.id, call.owner));
             }
             let row = self.addresses.get(&call.address);
-            let anchored = row.is_some_and(|row| row.holder == Some(call.owner) && row.epoch == call.address_epoch);
-            if !anchored {
+            let is_held_by_owner =
+                row.is_some_and(|row| row.holder == Some(call.owner) && row.epoch == call.address_epoch);
+            if !is_held_by_owner {
                 violations.push(format!("{} is at an address its owner does not hold", call.id));
             }
             // An API-originated call may have no phone to ring after a failover. It ends at its deadline.
@@ -52,8 +53,8 @@ impl State {
             if let Some(party) = call.stage.view().missing_party(call) {
                 violations.push(format!("{} continues without its {party}", call.id));
             }
-            let is_leaving = |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
-            if call.is_cdr_written && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving)) {
+            let is_ending = |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
+            if call.is_cdr_written && !(call.stage == Stage::Clearing && call.legs.iter().all(is_ending)) {
                 violations.push(format!("{} is still active after its CDR was written", call.id));
             }
             if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {

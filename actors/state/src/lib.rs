@@ -49,7 +49,7 @@ use strowger_model::acd::callback::{CallbackIndex, CallbackRow};
 use strowger_model::acd::dispatch::Dispatch;
 use strowger_model::acd::outage::OutageRow;
 use strowger_model::acd::saved_position::SavedPositionRow;
-use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::acd::waiting_line::QueuePriorityIndex;
 use strowger_model::breaker::BreakerRow;
 use strowger_model::call::CallRow;
 use strowger_model::cluster::address::{AddressRow, NodeRow};
@@ -176,7 +176,7 @@ pub struct State {
     pub lead_lists: RowTable<strowger_model::outbound::list::LeadList>,
     pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
-    pub case_sums: RowTable<CaseSummaryRow>,
+    pub case_summaries: RowTable<CaseSummaryRow>,
     /// Erasures that are in progress, or not yet confirmed by every node.
     pub erasures: RowTable<ErasureRow>,
     /// Rows of removed site objects, retained for a rollback.
@@ -202,8 +202,8 @@ pub struct State {
     pub hours_due: Option<TimeMs>,
     /// Each queue's waiting calls, by arrival order. Derived from `calls`.
     pub waiting: BTreeMap<TenantKey<QueueName>, BTreeMap<u64, CallId>>,
-    /// The same calls in service order. Derived from `calls`.
-    pub lines: BTreeMap<TenantKey<QueueName>, WaitingLine>,
+    /// Each queue's waiting calls, in priority order. Derived from `calls`.
+    pub priority_indexes: BTreeMap<TenantKey<QueueName>, QueuePriorityIndex>,
     /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
     pub channels: BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>>,
     /// The trunk calls of each extension. Derived from `calls`.
@@ -221,7 +221,7 @@ pub struct State {
     /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
     /// `registrations`.
     pub dispatch: Dispatch,
-    /// Derived from `conversations` and the same rows.
+    /// Derived from `conversations` and the rows from which `dispatch` is derived.
     pub conversation_index: ConversationIndex,
     /// The progress of CDR pruning.
     pub pruned: crate::operations::PruneCursors,
@@ -274,7 +274,7 @@ impl State {
             messages,
             campaigns,
             progress,
-            case_sums,
+            case_summaries,
             erasures,
             removed,
             dead_letters,
@@ -295,7 +295,7 @@ impl State {
             callback_index: _,
             hours_due: _,
             waiting: _,
-            lines: _,
+            priority_indexes: _,
             channels: _,
             trunk_calls: _,
             emergencies: _,
@@ -345,7 +345,7 @@ impl State {
             messages,
             campaigns,
             progress,
-            case_sums,
+            case_summaries,
             erasures,
             removed,
             dead_letters,

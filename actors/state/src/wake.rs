@@ -54,13 +54,13 @@ pub trait WakeSink: Send + 'static {
 pub struct Changes<'s> {
     /// Live calls.
     pub calls: Vec<&'s CallRow>,
-    /// The final rows of the calls that it ended.
+    /// The final rows of the calls that the entry ended.
     pub closed: &'s [CallRow],
     pub agents: Vec<&'s TenantKey<AgentId>>,
     /// Extensions whose registrations or DND changed.
     pub extensions: Vec<&'s TenantKey<Extension>>,
     pub events: &'s [EventRow],
-    /// The headers of its AMI user events.
+    /// The headers of the entry's AMI user events.
     pub user_events: &'s [Vec<(String, String)>],
     /// A site was applied.
     pub has_site: bool,

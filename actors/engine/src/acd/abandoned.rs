@@ -136,7 +136,7 @@ impl Engine {
         if self.state.callbacks.len() >= limits::CALLBACKS {
             return Err(Rejection::Conflict("there are too many callbacks".to_owned()));
         }
-        self.emit_callback_taken(id, queue, number);
+        self.emit_callback_scheduled(id, queue, number);
         let (now, order) = (self.state.meta.now, self.mint_id());
         self.state.callbacks.insert(CallbackRow {
             order,

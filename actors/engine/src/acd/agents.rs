@@ -32,10 +32,10 @@ impl Engine {
         }
         let now = self.state.meta.now;
         let by_supervisor = self.state.batch.role == Some(Role::Supervisor);
-        let seated_by_supervisor = by_supervisor && station != spec.extension;
+        let signed_in_by_supervisor = by_supervisor && station != spec.extension;
         // A station's recording rule depends on who is signed in, so both the old and the new station are rechecked.
         self.recheck_station_recordings(key);
-        self.leave_station(key);
+        self.release_agent_station(key);
         if let Some(agent) = self.state.agents.get_mut(key) {
             if !agent.signed_in {
                 agent.signed_in = true;
@@ -54,7 +54,7 @@ impl Engine {
                 }
             }
             agent.extension = station;
-            agent.signed_in_by_supervisor = seated_by_supervisor;
+            agent.signed_in_by_supervisor = signed_in_by_supervisor;
             agent.answers_promptly = false;
             agent.inbox.mark_present();
         }
@@ -81,7 +81,7 @@ impl Engine {
     pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let configured_extension = self.agent_spec(key).and_then(|spec| spec.extension.clone());
         self.recheck_station_recordings(key);
-        self.leave_station(key);
+        self.release_agent_station(key);
         let agent = self.state.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         // Otherwise `*11` would sign the agent in at the hot desk again without a PIN.
@@ -215,9 +215,9 @@ impl Engine {
         queue_entry.guest_penalty = 0;
         let queue = (tenant, queue_entry.queue.clone());
         let (priority, since, order) = (queue_entry.priority, queue_entry.since, queue_entry.order);
-        if let Some(line) = self.state.lines.get_mut(&queue) {
-            line.remove(old_priority, since, order);
-            line.insert(priority, since, order);
+        if let Some(priority_index) = self.state.priority_indexes.get_mut(&queue) {
+            priority_index.remove(old_priority, since, order);
+            priority_index.insert(priority, since, order);
         }
     }
 
@@ -296,22 +296,22 @@ impl Engine {
     /// Releases the agent of `call`: to wrap-up after a connected call, otherwise to idle.
     pub(crate) fn release_agent(&mut self, key: &TenantKey<AgentId>, call: &CallRow) {
         let now = self.state.meta.now;
-        let segment = call.period_of(&key.1, now);
+        let period = call.period_of(&key.1, now);
         // An agent who received the call by transfer wraps up for the original queue.
-        let queue = segment.queue.as_ref().or_else(|| call.transferred_from_queue());
+        let queue = period.queue.as_ref().or_else(|| call.transferred_from_queue());
         let wrap_ms = self.wrap_up_ms(key, call, queue);
         let last = self.build_last_call(key, call, (queue, wrap_ms));
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
         };
         if agent.activity == AgentActivity::Talking(call.id) {
-            agent.talk_ms += segment.talk_ms;
+            agent.talk_ms += period.talk_ms;
         }
         match agent.activity {
             // The callback customer never answered, or the caller hung up before media was connected. There is nothing
             // to wrap up, and the agent's idle time is not reset.
             AgentActivity::Talking(call_id)
-                if call_id == call.id && (segment.answered_at.is_none() || bye_crossed_answer(call)) =>
+                if call_id == call.id && (period.answered_at.is_none() || bye_crossed_answer(call)) =>
             {
                 agent.activity = AgentActivity::Idle;
             }
@@ -354,7 +354,7 @@ impl Engine {
         self.state.stations.entry(station).or_default().insert(key.1.clone());
     }
 
-    pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
+    pub(crate) fn release_agent_station(&mut self, key: &TenantKey<AgentId>) {
         let Some(station) = self.state.agent_extension_key(key) else {
             return;
         };

@@ -106,7 +106,7 @@ impl Engine {
     pub(crate) fn rebuild_dispatch(&mut self) {
         let waiting: Vec<CallId> = self.state.waiting.values().flat_map(BTreeMap::values).copied().collect();
         for call in &waiting {
-            self.advance_rule_steps(*call);
+            self.advance_skill_relaxation(*call);
         }
         self.state.dispatch = self.derived_dispatch();
         for call in waiting {

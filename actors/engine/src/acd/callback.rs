@@ -60,7 +60,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn emit_callback_taken(&mut self, id: CallId, queue: &QueueName, number: &str) {
+    pub(crate) fn emit_callback_scheduled(&mut self, id: CallId, queue: &QueueName, number: &str) {
         let fields = [("queue", queue.as_str().into()), ("number", number.into())];
         self.event("callback.taken", id, fields);
     }

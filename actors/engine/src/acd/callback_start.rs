@@ -61,7 +61,7 @@ impl Engine {
         self.dequeue_call(id, Disposition::CallbackTaken);
         let ending = (Disposition::CallbackTaken, Cause::NORMAL);
         self.announce_and_hang_up(id, (language, Announcement::CallbackConfirmed), ending);
-        self.emit_callback_taken(id, &row.queue, &row.from.number);
+        self.emit_callback_scheduled(id, &row.queue, &row.from.number);
         if !exists {
             // The caller may already have left a voicemail for another queue in a flow. One callback is enough; that
             // voicemail stays in its mailbox.

@@ -63,7 +63,7 @@ impl Engine {
         let reason = if !is_connected || call.emergency.is_some() || call.whisper_leg().is_some() {
             Some(format!("there is no talk in {id} to listen to now"))
         } else {
-            self.add_monitor_error(call, &extension)
+            self.new_monitor_rejection(call, &extension)
         };
         if let Some(reason) = reason {
             return Err(Rejection::Conflict(reason));
@@ -90,7 +90,7 @@ impl Engine {
     }
 
     /// The reason, if any, why a monitor at this extension cannot be added to the call.
-    fn add_monitor_error(&self, call: &CallRow, extension: &Extension) -> Option<String> {
+    fn new_monitor_rejection(&self, call: &CallRow, extension: &Extension) -> Option<String> {
         let (id, count) = (call.id, call.monitors.len());
         let is_participant =
             |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension);
@@ -146,7 +146,7 @@ impl Engine {
             let is_allowed = call.emergency.is_none()
                 && call.monitoring_refusal(&monitor.queues, self.monitoring_queue(call)).is_none();
             let has_capacity = call.legs.len() < limits::LEGS_PER_CALL;
-            is_allowed && has_capacity && self.add_monitor_error(call, &monitor.extension).is_none()
+            is_allowed && has_capacity && self.new_monitor_rejection(call, &monitor.extension).is_none()
         })
     }
 
@@ -211,8 +211,8 @@ impl Engine {
         let parties =
             active.map(|monitor| (monitor.extension.clone(), self.monitored_parties(call, &monitor.extension)));
         let is_new = |(extension, parties): &(Extension, BTreeSet<String>)| {
-            let known = call.monitor(extension).map(|monitor| &monitor.monitored);
-            known.is_some_and(|known| !parties.is_subset(known))
+            let recorded = call.monitor(extension).map(|monitor| &monitor.monitored);
+            recorded.is_some_and(|recorded| !parties.is_subset(recorded))
         };
         let new: Vec<(Extension, BTreeSet<String>)> = parties.filter(is_new).collect();
         if new.is_empty() {

@@ -37,7 +37,7 @@ impl Engine {
     }
 
     /// Applies the skill relaxation steps that the wait has reached, and schedules the next one.
-    pub(crate) fn advance_rule_steps(&mut self, call: CallId) {
+    pub(crate) fn advance_skill_relaxation(&mut self, call: CallId) {
         let now = self.state.meta.now;
         let Some(row) = self.state.calls.get(&call).filter(|row| row.is_waiting()) else {
             return;

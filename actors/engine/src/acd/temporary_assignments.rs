@@ -21,8 +21,8 @@ impl Engine {
                 .end_temporary_assignment(key, &queue)
                 .ok_or_else(|| Rejection::NotFound(format!("loan of agent {} to queue {queue}", key.1))),
         };
-        if let Err(refusal) = result {
-            return Reply::Refused(refusal);
+        if let Err(rejection) = result {
+            return Reply::Refused(rejection);
         }
         self.rebuild_dispatch();
         Reply::Done

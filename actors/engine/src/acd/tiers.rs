@@ -1,4 +1,4 @@
-//! Customer tier features other than weight: a greeting, preferred-agent routing, and a wait time goal.
+//! Customer tier features other than weight: a greeting, preferred-agent routing, and a service level threshold.
 //!
 //! No tier can starve the others: a caller who has waited `QueueSpec::age_max_ms` is served before all later arrivals,
 //! whatever their tier (see [`PriorityFactors`](strowger_model::acd::assignment::PriorityFactors)).
@@ -36,17 +36,17 @@ impl Engine {
         self.tier_of(call)?.own_agent_ms
     }
 
-    /// Records a queue departure in the tier's statistics, using the tier's goal instead of the queue's service level
-    /// target. A caller is counted as entered only when the wait ends.
+    /// Records a queue departure in the tier's statistics, using the tier's service level threshold instead of the
+    /// queue's. A caller is counted as entered only when the wait ends.
     pub(crate) fn count_tier(&mut self, id: CallId, wait_ms: u64, event: StatsEvent) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        let goal = self.tier_of(call).and_then(|tier| tier.goal_ms);
-        let (Some(goal), Some(tier)) = (goal, &call.tier) else {
+        let threshold_ms = self.tier_of(call).and_then(|tier| tier.goal_ms);
+        let (Some(threshold_ms), Some(tier)) = (threshold_ms, &call.tier) else {
             return;
         };
-        let in_target = wait_ms <= goal;
+        let in_target = wait_ms <= threshold_ms;
         let event = match event {
             StatsEvent::Answered { wait_ms, .. } => StatsEvent::Answered { wait_ms, in_target },
             StatsEvent::Abandoned { short, .. } => StatsEvent::Abandoned { in_target, short },

@@ -42,7 +42,7 @@ impl Engine {
         let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
         let customer = customers.find(|customer| customer.is_visible_to(site.client_of_queue(&spec.queue)));
         let (id, now) = (CallId(self.mint_id()), self.state.meta.now);
-        self.emit_callback_taken(id, &spec.queue, &from.number);
+        self.emit_callback_scheduled(id, &spec.queue, &from.number);
         self.state.callbacks.insert(CallbackRow {
             customer: customer.map(|customer| customer.profile.id),
             ..CallbackRow::new(id, tenant.clone(), spec.queue.clone(), from, spec.chat.callback_caller_id.clone(), now)

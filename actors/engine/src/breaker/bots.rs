@@ -55,7 +55,7 @@ impl Engine {
             (BotStatus::Active, true) => return None,
             (BotStatus::Active, false) => {
                 if self.state.breakers.get(&key).is_some_and(BreakerRow::is_cleared_by_progress) {
-                    self.accept_leg(&key, dialled);
+                    self.record_leg_success(&key, dialled);
                 }
                 let dial = self.auto_dial_mut(id).filter(|dial| dial.bot_served != Some(true))?;
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), Some(now), None);
@@ -74,7 +74,7 @@ impl Engine {
                 SessionFault::Aborted
             }
             (BotStatus::Connecting | BotStatus::Completed | BotStatus::Handover(_) | BotStatus::Failed(_), _) => {
-                self.accept_leg(&key, dialled);
+                self.record_leg_success(&key, dialled);
                 let dial = self.auto_dial_mut(id)?;
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), None, None);
                 return Some(());
@@ -151,12 +151,12 @@ impl Engine {
             })?;
             Some((call.id, row.provider.clone()))
         };
-        let held: Vec<_> = self.state.calls.values().filter_map(failed_bot).collect();
-        for (id, bot) in &held {
+        let affected: Vec<_> = self.state.calls.values().filter_map(failed_bot).collect();
+        for (id, bot) in &affected {
             if let Some(dial) = self.auto_dial_mut(*id) {
                 dial.refund = dial.refunds.refund_after_ringing(format!("cancelled because {bot} failed"));
             }
         }
-        held.into_iter().map(|(id, _)| id).collect()
+        affected.into_iter().map(|(id, _)| id).collect()
     }
 }

@@ -1,8 +1,8 @@
 //! Detects a carrier outage whose failures look like ordinary callee results, such as an announcement followed by 480
 //! on every call.
 //!
-//! A real call list yields mixed results, so the breaker opens only after a long run of calls, in dial order, that end
-//! with the same status.
+//! A real call list yields mixed results, so the breaker opens only after a long streak of calls, in dial order, that
+//! end with the same status.
 
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::breaker::{CallProvider, CalleeResult};
@@ -19,17 +19,17 @@ pub(super) const NO_ANSWER: u16 = 0;
 impl Engine {
     /// An answer clears the trunk's failures from all earlier-dialled legs.
     pub(super) fn record_trunk_answer(&mut self, key: &BreakerKey, dialled: (LegId, TimeMs)) -> Option<()> {
-        self.accept_leg(key, dialled);
+        self.record_leg_success(key, dialled);
         let (results, leg) = (&mut self.state.breakers.get_mut(key)?.results, dialled.0);
         if !is_answered_since(results, leg) {
             results.retain(|result| result.leg > leg);
-            // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a run.
+            // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a streak.
             results.insert(0, CalleeResult { leg, status: None, charged: None });
         }
         Some(())
     }
 
-    /// Returns a refund if the result belongs to a run that opens the breaker, or keeps it open.
+    /// Returns a refund if the result belongs to a streak that opens the breaker, or keeps it open.
     pub(super) fn evaluate_callee_result(
         &mut self,
         key: &BreakerKey,
@@ -42,13 +42,13 @@ impl Engine {
         let (refunds, probe) = (dial.refunds, dial.probe.clone().map(CallProvider::Trunk));
         let result = CalleeResult { leg: dialled.0, status, charged: call.task.as_ref().map(|task| (task.id, id)) };
         if self.breaker_mut(key).run_status() != status {
-            self.accept_leg(key, dialled);
+            self.record_leg_success(key, dialled);
             // A second pass over a list may contain only unreachable numbers.
             if refunds.known_status == status {
                 return None;
             }
-            let run = self.extend_run(key, result)?;
-            let charged = run.into_iter().filter_map(|result| result.charged);
+            let streak = self.extend_status_streak(key, result)?;
+            let charged = streak.into_iter().filter_map(|result| result.charged);
             let earlier = charged.filter(|(_, call)| *call != id);
             self.state.batch.tasks.refunds.extend(earlier.map(|(task, call)| (key.clone(), task, call)));
         }
@@ -63,8 +63,8 @@ impl Engine {
         refunds.refund_after_ringing(format!("{}: {reason}", key.1))
     }
 
-    /// Records a result. If its run is long enough, clears the history and returns the run.
-    fn extend_run(&mut self, key: &BreakerKey, result: CalleeResult) -> Option<Vec<CalleeResult>> {
+    /// Records a result. If its streak is long enough, clears the history and returns the streak.
+    fn extend_status_streak(&mut self, key: &BreakerKey, result: CalleeResult) -> Option<Vec<CalleeResult>> {
         let (leg, status) = (result.leg, result.status);
         let results = &mut self.breaker_mut(key).results;
         if is_answered_since(results, leg) {
@@ -73,21 +73,23 @@ impl Engine {
         if results.len() >= limits::BREAKER_RESULTS {
             results.remove(0);
         }
-        // Results arrive out of order, but a run is defined in dial order.
+        // Results arrive out of order, but a streak is defined in dial order.
         results.insert(results.partition_point(|result| result.leg < leg), result);
-        let length = if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
+        let threshold =
+            if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
         let results = &self.state.breakers.get(key)?.results;
-        let run = results
+        let streak = results
             .chunk_by(|result, next| result.status == next.status)
-            .find(|run| run.len() >= length && run.iter().any(|result| result.leg == leg))?;
-        // Invalid numbers fail quickly and can look like a run. Require a run that is not interrupted by calls that are
-        // still ringing.
-        let live: Vec<LegId> = self.automatic_legs(key).collect();
-        run.chunk_by(|result, next| !live.iter().any(|leg| (result.leg..next.leg).contains(leg)))
-            .find(|part| part.len() >= length)?;
-        let run = run.to_vec();
+            .find(|streak| streak.len() >= threshold && streak.iter().any(|result| result.leg == leg))?;
+        // Invalid numbers fail quickly and can look like a streak. Require one that is not interrupted by calls that
+        // are still ringing.
+        let live: Vec<LegId> = self.auto_dialled_legs(key).collect();
+        streak
+            .chunk_by(|result, next| !live.iter().any(|leg| (result.leg..next.leg).contains(leg)))
+            .find(|chunk| chunk.len() >= threshold)?;
+        let streak = streak.to_vec();
         self.breaker_mut(key).results.clear();
-        Some(run)
+        Some(streak)
     }
 }
 

@@ -61,7 +61,7 @@ impl Engine {
         open
     }
 
-    pub(super) fn automatic_legs<'a>(&'a self, key: &'a BreakerKey) -> impl Iterator<Item = LegId> + 'a {
+    pub(super) fn auto_dialled_legs<'a>(&'a self, key: &'a BreakerKey) -> impl Iterator<Item = LegId> + 'a {
         self.state.calls.values().filter_map(move |call| {
             let leg = call.leg(call.auto_dial.as_ref()?.progress.leg)?;
             (leg.is_live() && breaker_of(call, leg)? == *key).then_some(leg.id)
@@ -69,7 +69,7 @@ impl Engine {
     }
 
     /// Records a successful leg: clears the failures of legs dialled before it, and closes the breaker if none remain.
-    pub(super) fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
+    pub(super) fn record_leg_success(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
         // Results arrive out of dial order, and an older success must not replace a newer one.
         self.state.breakers.get(key).filter(|row| row.accepted < Some(accepted))?;
         let row = self.breaker_mut(key);

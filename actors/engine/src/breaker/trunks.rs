@@ -82,7 +82,7 @@ impl Engine {
         let leg = call.leg(progress.leg).filter(|leg| leg.is_live() && has_rung(progress, self.state.meta.now))?;
         let (key, accepted) = (breaker_of(call, leg)?, (leg.id, leg.started_at));
         self.state.breakers.get(&key).filter(|row| row.is_cleared_by_progress())?;
-        self.accept_leg(&key, accepted)
+        self.record_leg_success(&key, accepted)
     }
 
     /// Updates the breaker with the answer (`None`) or failure of a call's last trunk leg.
@@ -160,10 +160,10 @@ impl Engine {
             ..dial.refunds
         };
         let streak = &mut self.breaker_mut(key).streak;
-        let is_alone = *scope != SipScope::Account && streak.iter().all(|item| item.item == dial.item);
+        let is_isolated = *scope != SipScope::Account && streak.iter().all(|item| item.item == dial.item);
         // Without other calls to compare with, a bad number looks like an outage, so its refunds are capped.
         if strikes_max.is_some_and(|max| refunds.strikes >= max)
-            || is_alone && refunds.count > limits::ISOLATED_FAILURE_REFUNDS_MAX
+            || is_isolated && refunds.count > limits::ISOLATED_FAILURE_REFUNDS_MAX
         {
             streak.retain(|item| item.item != dial.item);
             if streak.is_empty() {
@@ -193,7 +193,7 @@ impl Engine {
         let (_, accepted_at) = row.accepted.filter(|(leg, _)| leg.index() >= first.index())?;
         // The carrier may limit calls per second, or concurrent calls.
         let may_throttle =
-            failure.dialled_at.since(accepted_at) < 1_000 || self.automatic_legs(key).any(|leg| leg < failure.leg);
+            failure.dialled_at.since(accepted_at) < 1_000 || self.auto_dialled_legs(key).any(|leg| leg < failure.leg);
         Some(if may_throttle || row.streak.iter().any(|item| !item.is_suspect && item.item != failure.dial.item) {
             Evidence::Inconclusive
         } else if row.outage_leg.is_some_and(|leg| leg.index() >= first.index()) {
@@ -222,7 +222,7 @@ impl Engine {
         let (was_open, legs) = (row.open.is_some(), row.tripping_legs());
         // A call that was dialled between the failures and has no result yet may still succeed and break the streak.
         let is_tripped =
-            legs.is_some_and(|(first, last)| !self.automatic_legs(key).any(|leg| first < leg && leg < last));
+            legs.is_some_and(|(first, last)| !self.auto_dialled_legs(key).any(|leg| first < leg && leg < last));
         if !was_open && !is_tripped && failure.retry_after_ms == 0 {
             return;
         }

@@ -172,7 +172,7 @@ impl Engine {
         let Some(to) = to else {
             self.require_consulting_leg(tenant, id)?;
             let message = format!("nobody has answered yet who is asked in {id}");
-            return self.conference_consulted(id).then_some(()).ok_or(Rejection::Conflict(message));
+            return self.merge_consultation(id).then_some(()).ok_or(Rejection::Conflict(message));
         };
         let call = self.state.calls.of_tenant(tenant, id)?;
         if let Some(room) = call.dial_in_instructions() {
@@ -227,7 +227,7 @@ impl Engine {
         }
         match result {
             Ok(()) => Reply::Done,
-            Err(refusal) => Reply::Refused(refusal),
+            Err(rejection) => Reply::Refused(rejection),
         }
     }
 

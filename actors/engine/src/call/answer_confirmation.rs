@@ -32,7 +32,7 @@ impl Engine {
             let row = call.leg_mut(leg)?;
             row.answered_at = Some(now);
             let row = row.clone();
-            self.arm_duration(id, leg);
+            self.arm_duration_limit(id, leg);
             self.emit_party_event("call.answered", id, leg);
             handler(&stage).on_answer(self, id, &row);
         } else {

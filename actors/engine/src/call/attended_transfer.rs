@@ -164,7 +164,7 @@ impl Engine {
         };
         let customer = source.customer.clone();
         let offer = source.summary.offer_segment.clone();
-        let (tenant, record) = (source.tenant.clone(), HandlingPeriod::for_call(source, now));
+        let (tenant, period) = (source.tenant.clone(), HandlingPeriod::for_call(source, now));
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.move_leg_first(remaining);
             call.stage = Stage::ringing(now);
@@ -187,7 +187,7 @@ impl Engine {
             call.stage = Stage::bridged(remaining);
         }
         // The moving party is not an agent, so any agent of the ending call has transferred it.
-        self.count_transfer(from, &tenant, &record);
+        self.count_transfer(from, &tenant, &period);
         self.event("call.joined", id, [("with", Value::from(from.to_string()))]);
         self.end_joined_call(from, id, (Disposition::Answered, Cause::NORMAL));
     }

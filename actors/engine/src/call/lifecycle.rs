@@ -147,7 +147,7 @@ impl Engine {
             self.occupy_station(&(tenant.clone(), extension), id);
         }
         let seized = self.seize_incoming(id, is_emergency);
-        let refused = if let Some(cause) = over_limit {
+        let failure = if let Some(cause) = over_limit {
             Some((Disposition::Rejected, cause))
         } else if let Err(cause) = seized {
             Some((Disposition::Failed, cause))
@@ -158,7 +158,7 @@ impl Engine {
         } else {
             self.route_call(id, destination, called)
         };
-        match refused {
+        match failure {
             Some(ending) => {
                 self.close_call(id, ending);
                 Reply::CallRefused(ending.1)
@@ -339,7 +339,7 @@ impl Engine {
         if self.await_confirmation(id, leg_id).is_some() {
             return;
         }
-        self.arm_duration(id, leg_id);
+        self.arm_duration_limit(id, leg_id);
         let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.answered_late) else {
             return;
         };
@@ -386,7 +386,7 @@ impl Engine {
         let trunk = State::trunk_of(call, &leg);
         self.state.joined.remove(&leg_id);
         self.finish_extension_leg(id, &leg);
-        self.disarm_duration(id, leg_id);
+        self.disarm_duration_limit(id, leg_id);
         self.free_leg_extension(id, &leg.role);
         self.untrack_outbound_leg(id, &leg);
         if let LegRole::Extension(extension) = &leg.role

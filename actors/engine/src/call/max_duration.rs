@@ -15,15 +15,15 @@ use crate::Engine;
 use crate::call::stages::handler;
 
 impl Engine {
-    pub(crate) fn arm_duration(&mut self, id: CallId, leg: LegId) {
-        if let Some((warn_at, _)) = self.duration_times(id, leg) {
+    pub(crate) fn arm_duration_limit(&mut self, id: CallId, leg: LegId) {
+        if let Some((warn_at, _)) = self.duration_deadlines(id, leg) {
             self.state.set_deadline(warn_at, Deadline::DurationWarning(id, leg));
         }
     }
 
     /// Cancels the warning, so that deadlines of ended calls do not pile up for hours.
-    pub(crate) fn disarm_duration(&mut self, id: CallId, leg: LegId) {
-        if let Some((warn_at, _)) = self.duration_times(id, leg) {
+    pub(crate) fn disarm_duration_limit(&mut self, id: CallId, leg: LegId) {
+        if let Some((warn_at, _)) = self.duration_deadlines(id, leg) {
             self.cancel_deadline(warn_at, Deadline::DurationWarning(id, leg));
         }
     }
@@ -35,7 +35,7 @@ impl Engine {
             return;
         };
         if warn_at > now {
-            return self.arm_duration(id, leg);
+            return self.arm_duration_limit(id, leg);
         }
         // The tone would interrupt a whole conference once for each party.
         if let Some(call) = self.state.calls.get_mut(&id).filter(|call| !call.is_multiparty()) {
@@ -65,7 +65,7 @@ impl Engine {
     }
 
     /// The times of a leg's warning tone and cutoff.
-    fn duration_times(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
+    fn duration_deadlines(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
         let call = self.state.calls.get(&id)?;
         let max_ms = Some(self.site(&call.tenant)?.max_call_ms).filter(|ms| *ms > 0)?;
         let end_at = call.leg(leg)?.answered_at?.plus(max_ms);
@@ -75,7 +75,7 @@ impl Engine {
     fn enforced_duration(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
         let call = self.state.calls.get(&id)?;
         let applies = call.leg(leg)?.is_live() && !call.is_over() && !self.is_duration_exempt(call);
-        self.duration_times(id, leg).filter(|_| applies)
+        self.duration_deadlines(id, leg).filter(|_| applies)
     }
 
     fn is_duration_exempt(&self, call: &CallRow) -> bool {

@@ -113,7 +113,7 @@ impl Engine {
         self.save_storage(rows, client, &storage);
         for row in &old {
             if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
-                self.release_flow_recording_quota(row.spoken_ms());
+                self.release_flow_recording_quota(row.recorded_answer_ms());
                 self.expire_transcription_job(rows, row.id);
                 self.writer(rows).delete(Table::Recording, &row.id.0.to_be_bytes());
             }

@@ -48,8 +48,8 @@ impl Engine {
     pub(crate) fn step_clock(&mut self, rows: &mut dyn Rows, step: ClockStep) -> Reply {
         let (from, to) = (self.state.meta.now, TimeMs(step.date_ms));
         let by_ms = to.0.cast_signed().saturating_sub(from.0.cast_signed());
-        let (size, is_first_step) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
-        let is_long = size > OUTAGE_MS_MAX;
+        let (step_ms, is_first_step) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
+        let is_long = step_ms > OUTAGE_MS_MAX;
         // A step changes only the offset applied to log timestamps, so entries in flight stay valid.
         self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
         self.state.meta.now = to;
@@ -64,21 +64,21 @@ impl Engine {
         if to < from {
             // CDR searches bisect by date, so they need the id at which the date went back.
             let first_id = self.mint_id();
-            let undone = self.state.meta.clock.step_back(to, size, first_id);
-            if size - undone > JUMP_MS_MAX && self.has_level(4) {
-                self.state.meta.clock.set_back_ms += size - undone;
+            let undone = self.state.meta.clock.step_back(to, step_ms, first_id);
+            if step_ms - undone > JUMP_MS_MAX && self.has_level(4) {
+                self.state.meta.clock.set_back_ms += step_ms - undone;
             }
             // Timestamps that predate a large erroneous forward jump were correct.
             shift.after = if is_long { to } else { TimeMs(0) };
             self.shift_durable(rows, shift);
             self.rewind_cursors();
             // Older releases did not record forward steps, so the first recorded step may be undoing one of those.
-            if size > JUMP_MS_MAX && (is_first_step || undone > size / 2) {
-                self.rewind_schedules(size);
+            if step_ms > JUMP_MS_MAX && (is_first_step || undone > step_ms / 2) {
+                self.rewind_schedules(step_ms);
             }
         } else {
-            let regained = self.state.meta.clock.step_forward(from, size, step.cause);
-            if step.cause == StepCause::Start && size <= CALL_OUTAGE_MS_MAX {
+            let regained = self.state.meta.clock.step_forward(from, step_ms, step.cause);
+            if step.cause == StepCause::Start && step_ms <= CALL_OUTAGE_MS_MAX {
                 self.exclude_downtime(from);
                 return Reply::Done;
             }
@@ -99,10 +99,10 @@ impl Engine {
         Reply::Done
     }
 
-    /// Records an operator's confirmation of the date, which was `seen` when the request was validated.
-    pub(crate) fn confirm_date(&mut self, seen: TimeMs) -> Reply {
+    /// Records an operator's confirmation of `date`, which is the date when the request was validated.
+    pub(crate) fn confirm_date(&mut self, date: TimeMs) -> Reply {
         // The clock may have stepped since, and the operator has not confirmed that date.
-        if self.state.meta.now.distance(seen) > MINUTE_MS {
+        if self.state.meta.now.distance(date) > MINUTE_MS {
             return Reply::Refused(Rejection::Stale);
         }
         (self.state.meta.clock.lag_ms, self.state.meta.clock.unconfirmed_ms) = (0, 0);

@@ -3,8 +3,8 @@
 //! holds.
 //!
 //! Invariants: a resumed call keeps its queue position, agent, timestamps, caller leg and answered legs. Legs that were
-//! only ringing are redialled, because their progress is unknown (but see `continued_invite` and `handover`). A call that no node can
-//! resume ends as `node_lost`.
+//! only ringing are redialled, because their progress is unknown (but see `continued_invite` and `handover`). A call
+//! that no node can resume ends as `node_lost`.
 
 use std::net::IpAddr;
 
@@ -63,7 +63,7 @@ impl Engine {
         let calls = calls.filter(|call| self.changes_address_on_failover(call) && self.can_resume(call));
         let calls: Vec<CallId> = calls.map(|call| call.id).collect();
         for id in calls {
-            if let Some(anchor) = self.anchor_elsewhere(id, owner) {
+            if let Some(anchor) = self.address_on_other_node(id, owner) {
                 self.move_call(id, anchor);
             }
         }
@@ -78,7 +78,7 @@ impl Engine {
         let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
         anchor.or_else(|| {
             let changes_address = self.changes_address_on_failover(call);
-            changes_address.then(|| self.anchor_elsewhere(id, call.owner))?
+            changes_address.then(|| self.address_on_other_node(id, call.owner))?
         })
     }
 
@@ -194,9 +194,9 @@ impl Engine {
             self.state.undialled.insert(id);
             return self.remove_lost_attempts(id);
         }
-        let mut failed = None;
+        let mut first_failure = None;
         for (role, forwarded) in ringing {
-            let refused = match role {
+            let failure = match role {
                 LegRole::Extension(extension) => {
                     let key: TenantKey<Extension> = (tenant.clone(), extension.clone());
                     let targets = self.extension_targets(&key);
@@ -216,11 +216,11 @@ impl Engine {
                 }
                 LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
             };
-            failed = failed.or(refused);
+            first_failure = first_failure.or(failure);
         }
         if !self.state.calls.get(&id).is_some_and(has_ringing_legs) && !self.advance_ring_group(id) {
             let fallback = (Disposition::Failed, Cause::CONGESTION);
-            self.end_or_recall(id, failed.unwrap_or(fallback));
+            self.end_or_recall(id, first_failure.unwrap_or(fallback));
         }
     }
 

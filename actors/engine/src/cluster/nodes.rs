@@ -131,7 +131,7 @@ impl Engine {
             return Reply::Done;
         }
         // A restored cluster has no nodes yet. Raising it to level 2 is still refused, because that level's behaviour
-        // is sealed.
+        // is frozen.
         if self.supported_level().map_or(level < 3, |supported| supported < level) {
             let reason = format!("a node does not read feature level {level}");
             return Reply::Refused(Rejection::Conflict(reason));
@@ -501,7 +501,7 @@ impl Engine {
                 .is_some_and(|agent| matches!(agent.activity, AgentActivity::Idle | AgentActivity::WrapUp(_)));
             if idle {
                 self.count_agent_time(&key);
-                self.leave_station(&key);
+                self.release_agent_station(&key);
                 let mut removed = self.state.agents.remove(&key);
                 let draft = removed.as_mut().and_then(|agent| agent.desktop.draft.take());
                 let orphaned = draft.map(|draft| (key, draft));
@@ -543,7 +543,7 @@ impl Engine {
             // The agent is signed in: the station chosen at sign-in stays until sign-out.
             return;
         }
-        self.leave_station(&key);
+        self.release_agent_station(&key);
         let new = || AgentRow::new(tenant.clone(), id.clone(), now);
         let agent = self.state.agents.get_or_insert_with(&key, new);
         agent.extension.clone_from(&spec.extension);

@@ -53,15 +53,18 @@ impl Engine {
         let (mut row, role) = match self.find_thread(rows, tenant, &new) {
             Some(found) => found,
             None => {
-                let heading = (new.from.clone(), take(&mut new.subject));
-                (self.new_conversation(tenant, &new.account, new.queue.take(), heading)?, SenderRole::Customer)
+                let party_and_subject = (new.from.clone(), take(&mut new.subject));
+                (
+                    self.new_conversation(tenant, &new.account, new.queue.take(), party_and_subject)?,
+                    SenderRole::Customer,
+                )
             }
         };
         let (is_new, answer) = (row.messages == 0, self.survey_answer(rows, (&row, role), &new.content));
         let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
             && answer.is_none_or(|answer| answer.has_comment);
-        let opens = needs_agent && (is_new || row.closed().is_some());
-        if opens && self.open_conversations(tenant, &new.account) >= self.open_limit(is_new) {
+        let opens_conversation = needs_agent && (is_new || row.closed().is_some());
+        if opens_conversation && self.open_conversations(tenant, &new.account) >= self.max_open_conversations(is_new) {
             return Err(Rejection::Conflict(format!(
                 "{} has reached the limit of {} open conversations",
                 new.account,
@@ -138,7 +141,7 @@ impl Engine {
 
     /// The limit on open conversations. Replies get extra headroom, so that a flood of new conversations cannot lock
     /// them out.
-    fn open_limit(&self, is_new: bool) -> usize {
+    fn max_open_conversations(&self, is_new: bool) -> usize {
         match !is_new && self.has_level(3) {
             true => limits::OPEN_CONVERSATIONS + limits::REOPENED_CONVERSATIONS,
             false => limits::OPEN_CONVERSATIONS,

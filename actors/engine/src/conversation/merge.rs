@@ -32,11 +32,11 @@ impl Engine {
         let target = self.load_conversation(rows, into).filter(|row| row.tenant == source.tenant);
         let mut target = target.ok_or_else(|| Rejection::NotFound(format!("interaction {into}")))?;
         let id = source.id;
-        let refusal = |reason: &str| Rejection::Conflict(format!("cannot merge {id} into {into}: {reason}"));
-        self.check_mergeable(source, &target, agent).map_err(refusal)?;
-        check_same_person(rows, source, &target).map_err(refusal)?;
-        let messages = movable_messages(rows, source, &target).map_err(refusal)?;
-        let draft = merged_draft(rows, source, &target).map_err(refusal)?;
+        let rejection = |reason: &str| Rejection::Conflict(format!("cannot merge {id} into {into}: {reason}"));
+        self.check_mergeable(source, &target, agent).map_err(rejection)?;
+        check_same_person(rows, source, &target).map_err(rejection)?;
+        let messages = movable_messages(rows, source, &target).map_err(rejection)?;
+        let draft = merged_draft(rows, source, &target).map_err(rejection)?;
 
         if let Some(draft) = draft {
             self.writer(rows).put(Table::ConversationDraft, &into.0.to_be_bytes(), &draft);

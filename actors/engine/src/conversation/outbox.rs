@@ -197,7 +197,7 @@ impl Engine {
                 self.save_conversation(rows, row);
                 continue;
             }
-            let refusal = self
+            let rejection = self
                 .refresh_content(rows, &mut row, &mut message)
                 .err()
                 .or_else(|| self.sms_rejection(rows, &row, &message.sender, &message.content));
@@ -205,8 +205,8 @@ impl Engine {
                 if message.status == MessageStatus::Sending && !resend {
                     (message.status, message.due) = (MessageStatus::Unknown, None);
                     message.error = Some("the connector was interrupted while sending".to_owned());
-                } else if refusal.is_some() {
-                    (message.status, message.due, message.error) = (MessageStatus::Failed, None, refusal);
+                } else if rejection.is_some() {
+                    (message.status, message.due, message.error) = (MessageStatus::Failed, None, rejection);
                 } else {
                     (message.status, message.due) = (MessageStatus::Sending, Some(now.plus(lease_ms)));
                     message.attempts += 1;

@@ -15,7 +15,7 @@ use crate::Engine;
 use crate::conversation::save::message_id;
 
 /// Budget of messages and attachment chunks pruned per command.
-const PRUNED_ROWS: u64 = 256;
+const PRUNE_BATCH_ROWS: u64 = 256;
 
 impl Engine {
     /// Deletes a conversation and all its data except statistics and the timeline entry.
@@ -103,7 +103,7 @@ impl Engine {
     pub(crate) fn prune_conversations(&mut self, rows: &mut dyn Rows) {
         let (now, chunk) = (self.state.meta.now, limits::CHUNK_BYTES as u64);
         let (mut pruned, mut after) = (0, None::<Vec<u8>>);
-        while pruned < PRUNED_ROWS
+        while pruned < PRUNE_BATCH_ROWS
             && let Some((key, _)) = rows.scan(Table::ConversationIndex, keys::EXPIRY, after.as_deref(), 1).pop()
         {
             let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
@@ -123,7 +123,7 @@ impl Engine {
                 after = Some(keys::expiry_key(&row, TimeMs(u64::MAX)));
             }
         }
-        while pruned < PRUNED_ROWS
+        while pruned < PRUNE_BATCH_ROWS
             && let Some((key, _)) = rows.scan(Table::ConversationIndex, keys::UPLOADS, None, 1).pop()
             && let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&key)))
             && self.retention_age(Some(stored.file.id.0), stored.at) > limits::DAY_MS
@@ -131,7 +131,7 @@ impl Engine {
             self.delete_attachment(rows, &stored);
             pruned += 1 + stored.stored / chunk;
         }
-        if pruned >= PRUNED_ROWS {
+        if pruned >= PRUNE_BATCH_ROWS {
             self.state.set_deadline(now.plus(limits::RECORDS_PRUNE_BATCH_DELAY_MS), Deadline::ConversationRetention);
         }
     }

@@ -153,7 +153,7 @@ impl Engine {
         }
     }
 
-    /// Offers conversations to the agents left over after call assignment. Returns whether agents may have changed.
+    /// Offers conversations to the agents still free after call assignment. Returns whether agents may have changed.
     pub(crate) fn route_conversations(&mut self, rows: &mut dyn Rows) -> bool {
         if self.state.conversation_index.pools.is_empty() {
             return false;
@@ -327,8 +327,8 @@ impl Engine {
     pub(crate) fn finish_conversations(&mut self, rows: &mut dyn Rows) {
         for (tenant, outbound) in take(&mut self.state.batch.conversations.outbound) {
             let account = outbound.account.clone();
-            if let Err(refusal) = self.start_conversation(rows, &tenant, outbound) {
-                self.event("interaction.rejected", account, [("why", Value::from(refusal.to_string()))]);
+            if let Err(rejection) = self.start_conversation(rows, &tenant, outbound) {
+                self.event("interaction.rejected", account, [("why", Value::from(rejection.to_string()))]);
             }
         }
         self.reopen_bounced(rows);

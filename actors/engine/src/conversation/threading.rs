@@ -90,14 +90,14 @@ impl Engine {
     /// The threading aliases to register for an inbound message.
     pub(crate) fn thread_aliases(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Vec<Vec<u8>> {
         let alias = |address: &str, key: &str| keys::alias_key(AliasKind::Thread, (tenant, &new.account, address), key);
-        let is_free = |alias: &Vec<u8>| resolve_alias(rows, alias).is_none();
+        let is_unused = |alias: &Vec<u8>| resolve_alias(rows, alias).is_none();
         let mut aliases: Vec<Vec<u8>> = new.thread.iter().map(|key| alias(&new.from.address, key)).collect();
         if self.has_participants(new) {
             // A `Reply-To` header must not hijack that address's threads.
-            aliases.retain(|alias| new.from.claimed.is_empty() || is_free(alias));
+            aliases.retain(|alias| new.from.claimed.is_empty() || is_unused(alias));
             // Cc recipients may reply to this message before they receive one of ours.
             let has_cc = new.content.envelope.recipients().nth(1).is_some();
-            aliases.extend(new.thread.first().filter(|_| has_cc).map(|id| alias("", id)).filter(is_free));
+            aliases.extend(new.thread.first().filter(|_| has_cc).map(|id| alias("", id)).filter(is_unused));
         }
         aliases
     }

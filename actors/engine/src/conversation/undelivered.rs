@@ -70,9 +70,9 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let id = message_id(row.id, seq);
         let message = read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
-        let refusal = |reason: &str| Rejection::Conflict(format!("message {id} {reason}"));
+        let rejection = |reason: &str| Rejection::Conflict(format!("message {id} {reason}"));
         if row.medium() != Medium::Email || !matches!(message.status, MessageStatus::Failed | MessageStatus::Unknown) {
-            return Err(refusal("is not a failed e-mail"));
+            return Err(rejection("is not a failed e-mail"));
         }
         self.check_outbox(row)?;
         let mut envelope = participants::envelope_of(row, &message);
@@ -83,13 +83,13 @@ impl Engine {
         failed.retain(|address| replaces.as_ref().is_none_or(|old| is_same_address(address, old)));
         let old = match failed.as_slice() {
             [old] => String::clone(old),
-            [] => return Err(refusal("has no such undelivered recipient")),
+            [] => return Err(rejection("has no such undelivered recipient")),
             _ => {
-                return Err(refusal("has several undelivered recipients; name one in `replaces`"));
+                return Err(rejection("has several undelivered recipients; name one in `replaces`"));
             }
         };
         if envelope.is_side_thread && row.is_customer_address(&to) {
-            return Err(refusal("belongs to a side thread, and cannot be resent to the customer"));
+            return Err(rejection("belongs to a side thread, and cannot be resent to the customer"));
         }
         for address in envelope.to.iter_mut().chain(&mut envelope.cc).filter(|address| is_same_address(address, &old)) {
             address.clone_from(&to);

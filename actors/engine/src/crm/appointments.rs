@@ -22,7 +22,7 @@ use crate::Engine;
 /// How long before its slot an appointment can be completed.
 const EARLY_ARRIVAL_MS: u64 = limits::DAY_MS / 2;
 
-fn refuse_if(condition: bool, error: AppointmentError) -> Result<(), Rejection> {
+fn reject_if(condition: bool, error: AppointmentError) -> Result<(), Rejection> {
     if condition {
         return Err(Rejection::Appointment(error));
     }
@@ -47,22 +47,22 @@ impl Engine {
                     appointment.station == slot.station && appointment.start == slot.start
                 }) => {}
             AppointmentChange::Book(slot) => {
-                refuse_if(booking.is_some(), AppointmentError::AlreadyBooked)?;
+                reject_if(booking.is_some(), AppointmentError::AlreadyBooked)?;
                 let is_full = before.appointments.len() >= limits::CASE_APPOINTMENTS;
-                refuse_if(is_full, AppointmentError::TooMany)?;
+                reject_if(is_full, AppointmentError::TooMany)?;
                 self.book_appointment(rows, &mut after, slot)?;
             }
             AppointmentChange::Reschedule(slot) => {
-                refuse_if(booking.is_none(), AppointmentError::NotBooked)?;
+                reject_if(booking.is_none(), AppointmentError::NotBooked)?;
                 self.book_appointment(rows, &mut after, slot)?;
             }
             AppointmentChange::Cancel => end_booking(&mut after, AppointmentState::Cancelled)?,
             AppointmentChange::NoShow => {
-                refuse_if(booking.is_some_and(|appointment| appointment.start > now), AppointmentError::NotStarted)?;
+                reject_if(booking.is_some_and(|appointment| appointment.start > now), AppointmentError::NotStarted)?;
                 end_booking(&mut after, AppointmentState::NoShow)?;
             }
             AppointmentChange::Complete => {
-                refuse_if(
+                reject_if(
                     booking.is_some_and(|appointment| appointment.start > now.plus(EARLY_ARRIVAL_MS)),
                     AppointmentError::NotStarted,
                 )?;
@@ -85,16 +85,16 @@ impl Engine {
             .and_then(|site| site.records.stations.get(&slot.station))
             .ok_or_else(|| Rejection::NotFound(format!("station {}", slot.station)))?;
         let (start, end) = (slot.start, slot.start.plus(spec.slot.as_ms()));
-        refuse_if(!case.is_open(), AppointmentError::CaseClosed)?;
-        let is_foreign = spec.client.is_some() && spec.client != case.content.client;
-        refuse_if(is_foreign, AppointmentError::OtherClient)?;
-        refuse_if(start <= now, AppointmentError::SlotStarted)?;
+        reject_if(!case.is_open(), AppointmentError::CaseClosed)?;
+        let is_other_client = spec.client.is_some() && spec.client != case.content.client;
+        reject_if(is_other_client, AppointmentError::OtherClient)?;
+        reject_if(start <= now, AppointmentError::SlotStarted)?;
         let booked = station_bookings(rows, &case.tenant, &slot.station, (start, end))
             .iter()
             .filter(|(_, _, other)| *other != case.id)
             .count();
         let is_full = u32::try_from(booked).unwrap_or(u32::MAX) >= spec.capacity;
-        refuse_if(is_full, AppointmentError::SlotFull)?;
+        reject_if(is_full, AppointmentError::SlotFull)?;
         let has_field = site
             .and_then(|site| site.case_kind(&case.content.kind))
             .and_then(|kind| field::find_spec(&kind.fields, STATION_FIELD))

@@ -47,7 +47,7 @@ impl Engine {
             auto_answer,
             ..Dial::new(extension, self.external_dial_string(tenant, number)?)
         };
-        let (call, leg) = self.begin_dial(rows, tenant.clone(), request, self.pick_anchor())?;
+        let (call, leg) = self.begin_dial(rows, tenant.clone(), request, self.pick_source_address())?;
         let site = self.site(tenant).cloned();
         let matched = self.state.calls.get(&call).and_then(|row| row.customer.clone());
         if let Some(customer) = customer.as_ref().map(|customer| &customer.profile.id)

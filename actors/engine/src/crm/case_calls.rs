@@ -12,7 +12,7 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 
 impl Engine {
-    /// The task for a case's promised callback; `None` if there is no callback, or the owner makes it without a task.
+    /// The task for a case's promised callback; `None` if there is no callback, or the kind has no campaign.
     fn callback_task(&self, case: &Case) -> Option<NewTask> {
         let content = &case.content;
         let due = content.call_back.filter(|_| case.is_open())?;

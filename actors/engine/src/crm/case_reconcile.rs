@@ -117,7 +117,7 @@ impl Engine {
             (WrittenBy::System, Some(agent)) => WrittenBy::Token(agent.to_string()),
             (by, _) => by,
         };
-        if let Some(open) = self.open_case_of_party(rows, tenant, call, &kind) {
+        if let Some(open) = self.find_open_case_of_party(rows, tenant, call, &kind) {
             let edit = CaseEdit { case: open.id, call: Some(call), ..CaseEdit::default() };
             if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(edit)) {
                 self.write_case(rows, planned, by);
@@ -131,7 +131,13 @@ impl Engine {
 
     /// The remote party's newest open case of this kind for the same client. A party who is not a known customer is
     /// matched by number, but only if the number is verified.
-    fn open_case_of_party(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId, kind: &KindName) -> Option<Case> {
+    fn find_open_case_of_party(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+        kind: &KindName,
+    ) -> Option<Case> {
         let context = self.case_call_context(rows, tenant, call).ok()?;
         let customer = context.customer.and_then(|id| read_customer(rows, tenant, &id));
         let list = match &customer {

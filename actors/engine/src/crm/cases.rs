@@ -593,7 +593,7 @@ impl Engine {
     fn update_case_summary(&mut self, rows: &dyn Rows, case: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
         let (tenant, kind) = (&case.tenant, &case.content.kind);
         let key = (tenant.clone(), kind.clone());
-        let existing = self.state.case_sums.get(&key).cloned();
+        let existing = self.state.case_summaries.get(&key).cloned();
         let mut summary = existing.unwrap_or_else(|| CaseSummaryRow::new(key.0.clone(), key.1.clone()));
         let open = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_open));
         let overdue = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_overdue));
@@ -610,9 +610,9 @@ impl Engine {
         }
         summary.next_check_at = check_at;
         if summary.open > 0 {
-            self.state.case_sums.insert(summary);
+            self.state.case_summaries.insert(summary);
         } else {
-            self.state.case_sums.remove(&key);
+            self.state.case_summaries.remove(&key);
         }
     }
 

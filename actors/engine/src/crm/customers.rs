@@ -577,7 +577,7 @@ impl Engine {
         self.write_segmented_profile(rows, segmenter.as_ref(), (tenant, existing), (profile, hashes), by)
     }
 
-    /// Like `write_profile`, with a segmenter shared by many customers.
+    /// Writes a profile and its index rows, with a segmenter that is shared by many customers.
     pub(crate) fn write_segmented_profile(
         &mut self,
         rows: &mut dyn Rows,

@@ -132,7 +132,7 @@ impl Engine {
         }
         self.state.batch.needs_wipe = true;
         self.erase_open_conversations(rows, tenant, &person);
-        let (id, messages) = (ErasureId(self.mint_id()), self.erase_in_memory(rows, tenant, &person));
+        let (id, voicemails) = (ErasureId(self.mint_id()), self.erase_in_memory(rows, tenant, &person));
         let (original_id, requested_at, by) = match request.original {
             Some(original) => (Some(original.id), original.requested_at, original.by),
             None => (None, self.state.meta.now, self.state.batch.author.clone().unwrap_or_default()),
@@ -151,7 +151,7 @@ impl Engine {
             subject: Some(person),
             is_customer_deleted: false,
             cursor: None,
-            counts: ErasedCounts { messages, ..ErasedCounts::default() },
+            counts: ErasedCounts { messages: voicemails, ..ErasedCounts::default() },
             held: Vec::new(),
             erased_at: None,
             index: 0,
@@ -266,11 +266,11 @@ impl Engine {
         let found = tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
         let found: Vec<ErasureMatch> = found.take(max).collect();
         let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
-        let messages = self.erase_in_memory(rows, tenant, person);
+        let voicemails = self.erase_in_memory(rows, tenant, person);
         self.erase_open_conversations(rows, tenant, person);
         if let Some(row) = self.state.erasures.get_mut(&id) {
             row.counts.others += counts.others;
-            row.counts.messages += messages;
+            row.counts.messages += voicemails;
         }
         Ok(found.len() == max && counts.others > 0)
     }
@@ -425,7 +425,7 @@ impl Engine {
         let key = id.0.to_be_bytes();
         let row: RecordingRow = decode_row(&rows.get(Table::Recording, &key)?)?;
         if !row.is_held {
-            self.release_flow_recording_quota(row.spoken_ms());
+            self.release_flow_recording_quota(row.recorded_answer_ms());
             self.writer(rows).delete(Table::Recording, &key);
             // A mailbox must not list a voicemail without audio.
             if let Some(key) = self.recorded_voicemail(id).map(VoicemailRow::key) {
@@ -441,15 +441,15 @@ impl Engine {
         let Some(site) = self.site(tenant).cloned() else {
             return 0;
         };
-        let (scanner, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
-        for declared in tables::starting_with(&[Table::AbandonedCaller, Table::Callback, Table::Voicemail]) {
-            let table = declared.table();
+        let (scanner, mut voicemails) = (SubjectScanner::new(tenant, &site, person), 0);
+        for declaration in tables::starting_with(&[Table::AbandonedCaller, Table::Callback, Table::Voicemail]) {
+            let table = declaration.table();
             match table {
                 Table::Conversation => continue,
                 Table::Agent => self.erase_drafts(tenant, person),
                 _ => {}
             }
-            for (old, new) in declared.erasures_in_memory(&scanner, self, rows) {
+            for (old, new) in declaration.erasures_in_memory(&scanner, self, rows) {
                 let counts = self.count_erased(table);
                 counts.deleted += u64::from(new.is_none());
                 counts.redacted += u64::from(new.is_some());
@@ -462,19 +462,19 @@ impl Engine {
                     && let Some(row) = decode_row::<VoicemailRow>(&old)
                 {
                     self.delete_voicemail(&row.key());
-                    messages += 1;
+                    voicemails += 1;
                     for audio in [Table::Recording, Table::Transcript] {
                         if rows.get(audio, &row.id.0.to_be_bytes()).is_some() {
                             self.count_erased(audio).deleted += 1;
                         }
                     }
                 } else {
-                    declared.replace_in_memory(self, &old, new.as_deref());
+                    declaration.replace_in_memory(self, &old, new.as_deref());
                 }
             }
         }
         self.erase_position_deadlines(tenant, person, &scanner);
-        messages
+        voicemails
     }
 
     /// Cancels the deadlines of saved queue positions, since they contain the number.

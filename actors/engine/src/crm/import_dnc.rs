@@ -9,7 +9,7 @@ use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::outbound::task::{OptOut, keys as task_keys, read_opt_out};
 use strowger_model::ports::{Rows, Table};
-use strowger_state::crm::FLAGGED;
+use strowger_state::crm::CUSTOMER_DNC_REASON;
 
 use crate::Engine;
 
@@ -34,7 +34,7 @@ impl Engine {
             if existing.as_ref().is_some_and(|entry| entry.by == by) {
                 continue;
             }
-            self.add_to_dnc(rows, (tenant, None), number, (FLAGGED.to_owned(), None));
+            self.add_to_dnc(rows, (tenant, None), number, (CUSTOMER_DNC_REASON.to_owned(), None));
             if existing.is_none()
                 && let Some(entry) = read_opt_out(rows, tenant, number)
             {

@@ -140,8 +140,8 @@ impl Engine {
         conversations.for_each(|row| row.customer = Some(into.clone()));
         let callbacks = self.state.callbacks.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
         callbacks.for_each(|row| row.customer = Some(into.clone()));
-        let messages = self.state.messages.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
-        messages.for_each(|row| row.customer = Some(into.clone()));
+        let voicemails = self.state.messages.iter_mut_if(|row| is_source(&row.tenant, &row.customer));
+        voicemails.for_each(|row| row.customer = Some(into.clone()));
         let cdrs = self.state.batch.cdrs.iter_mut();
         let cdrs = cdrs.filter(|row| is_source(&row.tenant, &row.customer));
         cdrs.for_each(|row| row.customer = Some(into.clone()));

@@ -59,11 +59,11 @@ impl Engine {
             has_backlog |= self.has_level(3) && self.expire_rejects(rows, &tenant, retention_ms);
             let page = rows.scan(Table::CustomerImport, &keys::import_runs(&tenant), None, limits::IMPORTS_RETAINED);
             let mut runs = page.iter().filter_map(|(_, row)| decode_row::<ImportRun>(row));
-            let is_old = |run: &ImportRun| {
+            let has_expired = |run: &ImportRun| {
                 run.is_expired
                     || (self.retention_age(Some(run.id.0), run.started_at) > retention_ms && !run.is_undoing())
             };
-            let Some(mut run) = runs.find(is_old) else {
+            let Some(mut run) = runs.find(has_expired) else {
                 continue;
             };
             let mut writer = self.writer(rows);
@@ -81,7 +81,7 @@ impl Engine {
         has_backlog
     }
 
-    /// Deletes a batch of old imports' rejected rows, which quote their input. Returns true if more may remain.
+    /// Deletes a batch of old imports' rejected rows, which contain the raw input. Returns true if more may remain.
     fn expire_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, retention_ms: u64) -> bool {
         let (table, limit) = (Table::CustomerImport, limits::RECORDS_PRUNED_PER_TICK);
         let expired: Vec<_> = scan_all(&*rows, table, keys::imports(tenant), None)

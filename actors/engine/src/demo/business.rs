@@ -93,9 +93,9 @@ impl Engine {
             disputed: None,
             lead: Default::default(),
         };
-        let dials = task.attempts.iter().map(|attempt| (attempt.call, call_task(&task, attempt))).collect();
+        let call_tasks = task.attempts.iter().map(|attempt| (attempt.call, call_task(&task, attempt))).collect();
         self.write_task(rows, None, task);
-        dials
+        call_tasks
     }
 }
 

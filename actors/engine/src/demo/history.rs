@@ -26,17 +26,17 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn load_synthetic_day(&mut self, rows: &mut dyn Rows, day: SyntheticDay) -> Reply {
-        let refuse = |reason: &str| Reply::Refused(Rejection::Conflict(reason.to_owned()));
+        let reject = |reason: &str| Reply::Refused(Rejection::Conflict(reason.to_owned()));
         let site = self.state.sites.values().map(|row| row.site.clone()).find(|site| site.domain == DOMAIN);
         let Some((site, spec)) = site.as_deref().and_then(|site| Some((site, site.queues.get(&day.queue)?))) else {
-            return refuse("only a queue of the demo site accepts synthetic history");
+            return reject("only a queue of the demo site accepts synthetic history");
         };
         if day
             .calls
             .iter()
             .any(|call| call.ended_at() > self.state.meta.now || read_cdr(&*rows, call.call_id()).is_some())
         {
-            return refuse("these calls are loaded already, or end in the future");
+            return reject("these calls are loaded already, or end in the future");
         }
         if let Some(lead) = day.leads.iter().find(|lead| site.campaign(&lead.campaign).is_none()) {
             return Reply::Refused(Rejection::NotFound(format!("campaign {}", lead.campaign)));
@@ -45,13 +45,13 @@ impl Engine {
         for case in day.cases {
             self.load_synthetic_case(rows, (&site.tenant, &day.queue), case, &day.calls);
         }
-        let mut dials = BTreeMap::new();
+        let mut call_tasks = BTreeMap::new();
         for lead in day.leads {
-            dials.extend(self.load_synthetic_lead(rows, &site.tenant, lead, &day.calls));
+            call_tasks.extend(self.load_synthetic_lead(rows, &site.tenant, lead, &day.calls));
         }
         for call in day.calls {
             if call.training.is_none() {
-                self.load_synthetic_cdr(rows, site, (&day.queue, spec), &call, dials.remove(&call.call_id()));
+                self.load_synthetic_cdr(rows, site, (&day.queue, spec), &call, call_tasks.remove(&call.call_id()));
             }
             self.load_synthetic_recording(rows, site, &day.queue, &call);
             self.load_synthetic_review(rows, call);
@@ -138,7 +138,7 @@ impl Engine {
     fn synthetic_canary_mark(&mut self, site: &Site, call: &SyntheticCall) -> Option<CanaryMark> {
         let (name, spec) = site.canaries.get_key_value(&call.canary.as_ref()?.0)?;
         let row = self.state.canaries.get_mut(&(site.tenant.clone(), name.clone()))?;
-        let mark = row.mark(spec, row.takes_next(spec, Some(&call.from)));
+        let mark = row.mark(spec, row.next_is_candidate(spec, Some(&call.from)));
         row.started_at = row.started_at.min(call.at);
         row.cohort_mut(mark.is_candidate).calls += u64::from(mark.run.is_some());
         Some(mark)

@@ -33,12 +33,12 @@ impl Engine {
     fn prune_faq_usage(&mut self, rows: &mut dyn Rows, tenant: &TenantId, start_key: &[u8]) {
         let (now, retention_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
         let page = rows.scan(Table::Faq, &faq_prefix(tenant), Some(start_key), limits::FAQS_SCANNED);
-        let is_old = |row: &[u8]| {
+        let is_expired = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);
             row.is_none_or(|row| now.since(row.last_at) > retention_ms)
         };
         let mut writer = self.writer(rows);
-        for (key, _) in page.iter().filter(|(_, row)| is_old(row)) {
+        for (key, _) in page.iter().filter(|(_, row)| is_expired(row)) {
             writer.delete(Table::Faq, key);
         }
     }

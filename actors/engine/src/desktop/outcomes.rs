@@ -101,8 +101,8 @@ impl Engine {
         self.state.batch.cases.called.extend(called);
         let agent = self.state.agents.get(&key);
         // Do not replace the last call of an agent who is still wrapping it up.
-        let is_free = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
-        let agent = agent.filter(is_free);
+        let is_idle = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
+        let agent = agent.filter(is_idle);
         // A campaign call counts even if the agent signed out during it.
         let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == key.1);
         if agent.is_none_or(|agent| !is_own_task && !self.is_agent_leg(call, leg, agent)) {
@@ -432,7 +432,7 @@ impl Engine {
         let client = self.state.agents.get(key).and_then(|agent| match &agent.activity {
             AgentActivity::Talking(call) => self.served_client(self.state.calls.get(call)?),
             AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
-                self.last_client(&key.0, agent.desktop.last.as_ref()?)
+                self.last_call_client(&key.0, agent.desktop.last.as_ref()?)
             }
         });
         let is_after_campaign_call = self.state.agents.get(key).is_some_and(|agent| {

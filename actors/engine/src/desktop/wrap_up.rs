@@ -143,7 +143,7 @@ impl Engine {
             if changed {
                 let (answer, outcomes, was_machine) = before;
                 if was_machine != updated_cdr.is_marked_machine() {
-                    self.recount_machine(rows, &updated_cdr);
+                    self.recount_machine_outcome(rows, &updated_cdr);
                 }
                 self.count_outcome(&updated_cdr, &outcomes);
                 self.update_interaction(rows, &updated_cdr);

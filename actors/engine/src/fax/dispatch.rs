@@ -42,15 +42,15 @@ impl Engine {
         if !std::mem::take(&mut self.state.batch.fax_due) && self.state.batch.fax_ends.is_empty() {
             return;
         }
-        self.settle_fax_calls(rows);
+        self.process_ended_fax_calls(rows);
         let lines = self.state.accounts.values().filter(|account| account.id.medium() == Medium::Fax);
         let lines: Vec<_> =
             lines.filter_map(|account| Some((account.tenant.clone(), account.id.clone(), account.next_due?))).collect();
-        for (tenant, account, from) in lines {
-            self.dispatch_fax_line(rows, (&tenant, &account), from);
+        for (tenant, account, next_due) in lines {
+            self.dispatch_fax_line(rows, (&tenant, &account), next_due);
         }
-        // Settle the calls that failed immediately.
-        self.settle_fax_calls(rows);
+        // Process the calls that failed immediately.
+        self.process_ended_fax_calls(rows);
     }
 
     fn store_fax(&mut self, rows: &mut dyn Rows, tenant: TenantId, mut new: InboundMessage) -> Result<(), Rejection> {
@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    fn settle_fax_calls(&mut self, rows: &mut dyn Rows) {
+    fn process_ended_fax_calls(&mut self, rows: &mut dyn Rows) {
         for (call, attempt, unanswered) in std::mem::take(&mut self.state.batch.fax_ends) {
             let Some(mut fax) = self.load_fax(rows, attempt.message).filter(|fax| is_current(&fax.1, attempt)) else {
                 continue;
@@ -114,20 +114,20 @@ impl Engine {
         }
     }
 
-    fn dispatch_fax_line(&mut self, rows: &mut dyn Rows, (tenant, account): (&TenantId, &AccountId), from: TimeMs) {
+    fn dispatch_fax_line(&mut self, rows: &mut dyn Rows, (tenant, account): (&TenantId, &AccountId), next_due: TimeMs) {
         let now = self.state.meta.now;
         let channels = self.fax_line(tenant, account.name()).map(|spec| spec.channels as usize);
         let calls =
             self.state.calls.values().filter_map(|call| call.fax().filter(|fax| fax.line == account.name())?.attempt);
         let mut live: Vec<MessageId> = calls.map(|attempt| attempt.message).collect();
-        for (_, id) in read::outbox(rows, (tenant, account), from, limits::CONVERSATION_BATCH)
+        for (_, id) in read::outbox(rows, (tenant, account), next_due, limits::CONVERSATION_BATCH)
             .into_iter()
             .take_while(|(due, _)| *due <= now)
         {
             let Some(mut fax) = self.load_fax(rows, id) else {
                 continue;
             };
-            match (fax.1.status == MessageStatus::Sending, live.contains(&id), channels, self.pick_anchor()) {
+            match (fax.1.status == MessageStatus::Sending, live.contains(&id), channels, self.pick_source_address()) {
                 (true, true, ..) => {
                     self.set_fax_status(rows, fax, (MessageStatus::Sending, Some(limits::FAX_LEASE_MS)), None)
                 }

@@ -23,9 +23,10 @@ impl Engine {
 
     fn add_dead_letter(&mut self, tenant: TenantId, delivery: Delivery, reason: String) -> Reply {
         let dead_letters = self.state.dead_letters.values();
-        let listed = dead_letters.filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
-        let existing = listed.clone().find(|row| row.delivery == delivery).map(|row| (row.id, row.at));
-        if existing.is_none() && listed.count() >= DEAD_LETTERS_MAX {
+        let same_receiver =
+            dead_letters.filter(|row| row.tenant == tenant && row.delivery.receiver() == delivery.receiver());
+        let existing = same_receiver.clone().find(|row| row.delivery == delivery).map(|row| (row.id, row.at));
+        if existing.is_none() && same_receiver.count() >= DEAD_LETTERS_MAX {
             return Reply::Refused(Rejection::Conflict("its dead-letter list is full".to_owned()));
         }
         let (id, at) = existing.unwrap_or_else(|| (self.mint_id(), self.state.meta.now));

@@ -33,11 +33,11 @@ impl Engine {
         status.error = truncate_for_audit(status.error);
         let (now, is_closed) = (self.state.meta.now, !status.state.is_open());
         // An expired or discarded job gets a fresh row without its payload, which starts a new retention period.
-        let has_content = status.error != EXPIRED && status.state != JobState::Discarded;
-        if let Some(row) = queue.row(rows, &status.job.item).filter(|_| has_content) {
+        let keeps_payload = status.error != EXPIRED && status.state != JobState::Discarded;
+        if let Some(row) = queue.row(rows, &status.job.item).filter(|_| keeps_payload) {
             return JobRow { status, updated_at: now, is_detached: row.is_detached || is_closed, ..row };
         }
-        let position = status.job.event_position().filter(|_| has_content && queue.kind == JobKind::Webhook);
+        let position = status.job.event_position().filter(|_| keeps_payload && queue.kind == JobKind::Webhook);
         JobRow {
             id: self.mint_id(),
             queue: queue.clone(),

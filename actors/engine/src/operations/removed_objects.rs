@@ -55,8 +55,8 @@ impl Engine {
 
     /// Retires the voicemail, forwarding and portal logins of a name that has been reassigned.
     pub(crate) fn retain_handed_over(&mut self, tenant: &TenantId, handover: NameHandover<'_>, removal: Removal) {
-        let messages: Vec<_> = self.handed_over_voicemails(tenant, handover).map(VoicemailRow::key).collect();
-        for key in messages {
+        let voicemails: Vec<_> = self.handed_over_voicemails(tenant, handover).map(VoicemailRow::key).collect();
+        for key in voicemails {
             if let Some(row) = self.state.messages.get_mut(&key) {
                 row.removal = Some(removal);
             }
@@ -84,12 +84,13 @@ impl Engine {
         }
     }
 
-    /// Unregisters the phones of extensions that have just passed to another person, which would otherwise ring until
-    /// their registrations expire.
+    /// Unregisters the phones of extensions that were just reassigned, which would otherwise ring until their
+    /// registrations expire.
     pub(crate) fn unregister_predecessors(&mut self, old: Option<&Site>, site: &Site) {
-        let holders = |site: &Site, extension| site.mailboxes.withheld.get(extension).map(|row| row.versions.clone());
+        let holder_versions =
+            |site: &Site, extension| site.mailboxes.withheld.get(extension).map(|row| row.versions.clone());
         for extension in site.mailboxes.withheld.keys() {
-            if old.is_some_and(|old| holders(old, extension) != holders(site, extension)) {
+            if old.is_some_and(|old| holder_versions(old, extension) != holder_versions(site, extension)) {
                 self.drop_bindings(|_, (tenant, number), binding| {
                     (tenant, number) == (&site.tenant, extension) && binding.token.is_none()
                 });

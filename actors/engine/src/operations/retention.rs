@@ -33,11 +33,11 @@ const SEALED_ORDER: &[Table] = &[
 impl Engine {
     /// Deletes expired rows from the tables in memory.
     pub(crate) fn expire_in_memory(&mut self) {
-        for declared in tables::all() {
-            let table = declared.table();
-            for value in declared.expired_in_memory(self, batch_size(table)) {
+        for declaration in tables::all() {
+            let table = declaration.table();
+            for value in declaration.expired_in_memory(self, batch_size(table)) {
                 self.release_expired(table, &value);
-                declared.replace_in_memory(self, &value, None);
+                declaration.replace_in_memory(self, &value, None);
             }
         }
     }
@@ -45,9 +45,9 @@ impl Engine {
     /// Finds the expired rows on disk, and schedules the next sweep.
     pub(crate) fn find_expired(&mut self, rows: &mut dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
         let (mut expired_rows, mut delay_ms) = (Vec::new(), limits::EVENTS_PRUNE_INTERVAL_MS);
-        for declared in tables::starting_with(SEALED_ORDER) {
-            let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut expired_rows);
-            match declared.table() {
+        for declaration in tables::starting_with(SEALED_ORDER) {
+            let has_more = declaration.is_swept() && self.sweep_table(rows, declaration, &mut expired_rows);
+            match declaration.table() {
                 Table::Event if has_more => delay_ms = limits::EVENTS_PRUNE_BATCH_DELAY_MS,
                 Table::Task => has_backlog |= self.find_expired_tasks(rows, &mut expired_rows),
                 // So few shifts expire each day that one batch per sweep is enough.
@@ -63,18 +63,18 @@ impl Engine {
     }
 
     /// Adds a batch of a table's expired rows. True if more may be left.
-    fn sweep_table(&mut self, rows: &dyn Rows, declared: &dyn AnyTable, expired_rows: &mut Vec<RowRef>) -> bool {
-        let table = declared.table();
-        let (mut budget, mut advances) = (batch_size(table), declared.is_append_only());
+    fn sweep_table(&mut self, rows: &dyn Rows, declaration: &dyn AnyTable, expired_rows: &mut Vec<RowRef>) -> bool {
+        let table = declaration.table();
+        let (mut budget, mut advances_cursor) = (batch_size(table), declaration.is_append_only());
         let after = self.state.pruned.tables.get(&table).cloned();
         for (key, value) in scan_all(rows, table, Vec::new(), after) {
             // Unreadable rows are deleted only from the event table.
-            match declared.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
+            match declaration.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
                 None | Some(Age::Unexpired) => return false,
                 Some(_) if budget == 0 => return true,
-                Some(Age::Skipped) => advances = false,
+                Some(Age::Skipped) => advances_cursor = false,
                 Some(Age::Expired) => {
-                    if advances {
+                    if advances_cursor {
                         self.state.pruned.tables.insert(table, key.clone());
                     }
                     if table == Table::HistoryByAge {
@@ -102,7 +102,9 @@ impl Engine {
                 let ended_at = self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at);
                 self.state.meta.records_deleted_to = self.state.meta.records_deleted_to.max(ended_at);
             }
-            Table::Recording => self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms()),
+            Table::Recording => {
+                self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.recorded_answer_ms())
+            }
             Table::Voicemail => {
                 let row: VoicemailRow = decode_row(value)?;
                 if row.is_mail_due {

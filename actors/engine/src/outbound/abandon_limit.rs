@@ -43,7 +43,7 @@ impl Engine {
         };
         let key = (cdr.tenant.clone(), task.campaign.clone());
         let limit = self.campaign_spec(&key).map(|spec| spec.dialer.abandon_max_percent);
-        let is_marked = self.has_level(3) && cdr.is_marked_machine();
+        let has_machine_outcome = self.has_level(3) && cdr.is_marked_machine();
         let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
         // A call that the carrier rejected counts as a dial, but not towards the answer statistics.
         let is_rejected = self.auto_dial_of(cdr.call).is_some_and(|dial| dial.progress.has_failed);
@@ -73,28 +73,28 @@ impl Engine {
             dialer.profile.add_ring(answered_at.unwrap_or(cdr.ended_at).since(dialled_at), was_connected);
         }
         if was_connected {
-            dialer.profile.add_talk_time(cdr.transferred_talks().next().map_or(cdr.talk_ms, |period| period.talk_ms));
+            dialer.profile.add_talk_time(cdr.transferred_periods().next().map_or(cdr.talk_ms, |period| period.talk_ms));
         }
         let day_key = compliance_key(&key, task.day);
         let stored = read_row::<ComplianceRow>(rows, Table::Compliance, &day_key);
         let limit = limit.or(stored.map(|row| row.limit_percent));
-        let call = ComplianceRow {
+        let call_counts = ComplianceRow {
             day: task.day,
             period: dialer.period_of(task.day),
             limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
             dialled,
-            answered: u64::from((was_connected && !is_marked) || is_abandoned),
+            answered: u64::from((was_connected && !has_machine_outcome) || is_abandoned),
             abandoned: u64::from(is_abandoned),
             messages: u64::from(status == PredictiveCallStatus::Abandoned),
             interrupted: u64::from(is_interrupted),
-            machines: u64::from(is_marked || status == PredictiveCallStatus::Machine),
+            machines: u64::from(has_machine_outcome || status == PredictiveCallStatus::Machine),
         };
-        if call.period == dialer.period {
-            dialer.answered += call.answered;
-            dialer.abandoned += call.abandoned;
+        if call_counts.period == dialer.period {
+            dialer.answered += call_counts.answered;
+            dialer.abandoned += call_counts.abandoned;
         }
         let mut day = stored.unwrap_or_default();
-        day += call;
+        day += call_counts;
         self.writer(rows).put(Table::Compliance, &day_key, &day);
         is_abandoned
     }

@@ -17,7 +17,7 @@ use crate::Engine;
 const CALL_CREDIT: i64 = 1_000_000;
 
 /// The campaigns that compete for one call, in the order in which it is offered to them.
-pub(crate) struct Turn(VecDeque<CompetingCampaign>);
+pub(crate) struct CampaignRotation(VecDeque<CompetingCampaign>);
 
 struct CompetingCampaign {
     key: TenantKey<CampaignName>,
@@ -25,7 +25,7 @@ struct CompetingCampaign {
     has_priority: bool,
 }
 
-impl Turn {
+impl CampaignRotation {
     /// The campaign to which the call is offered.
     pub(crate) fn front(&self) -> Option<TenantKey<CampaignName>> {
         self.0.front().map(|first| first.key.clone())
@@ -39,12 +39,12 @@ impl Turn {
 
 impl Engine {
     /// Orders the campaigns that have a due task: those with a priority lead first, then by credit.
-    pub(crate) fn campaign_turn(
+    pub(crate) fn campaign_rotation(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
         campaigns: &[(&CampaignName, &CampaignSpec)],
-    ) -> Turn {
+    ) -> CampaignRotation {
         let mut contenders: Vec<CompetingCampaign> = campaigns
             .iter()
             .filter(|(name, _)| campaigns.len() == 1 || self.has_due_task(rows, tenant, name))
@@ -58,16 +58,16 @@ impl Engine {
             let credit = self.state.campaigns.get(&competitor.key).map_or(0, |row| row.credit);
             Reverse((competitor.has_priority, credit, competitor.weight))
         });
-        Turn(contenders.into())
+        CampaignRotation(contenders.into())
     }
 
     /// Debits the front campaign for the call. A campaign with a priority lead competes only with others that have one,
     /// so the remaining campaigns receive no credit.
-    pub(crate) fn charge_turn(&mut self, turn: &Turn) {
-        let Some(winner) = turn.0.front() else {
+    pub(crate) fn debit_front_campaign(&mut self, rotation: &CampaignRotation) {
+        let Some(winner) = rotation.0.front() else {
             return;
         };
-        let peers = turn.0.iter().filter(|competitor| competitor.has_priority == winner.has_priority);
+        let peers = rotation.0.iter().filter(|competitor| competitor.has_priority == winner.has_priority);
         let total: i64 = peers.clone().map(|competitor| competitor.weight).sum();
         for other in peers.skip(1) {
             let share = CALL_CREDIT * other.weight / total;

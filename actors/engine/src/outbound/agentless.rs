@@ -49,9 +49,9 @@ impl Engine {
         key: &TenantKey<CampaignName>,
         content: &ContentSpec,
     ) -> Result<(), Rejection> {
-        let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
-        let variables = content.task_variables(rows, &found.task, self.state.meta.feature_level);
-        let id = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
+        let eligible = self.next_eligible_task(rows, key, ContactMethod::Call)?;
+        let variables = content.task_variables(rows, &eligible.task, self.state.meta.feature_level);
+        let id = self.campaign_source_address().and_then(|anchor| self.dial_unattended(rows, eligible, anchor));
         let call = id.and_then(|id| self.state.calls.get_mut(&id));
         call.ok_or_else(|| Rejection::Conflict("no trunk takes the call".to_owned()))?.data.variables = variables;
         Ok(())

@@ -37,9 +37,9 @@ impl PersonHistory {
         let weekly_cap = weekly_cap(site, spec);
         // An attempt stamped far in the future by a wrong clock must not block the person until then.
         let newest_first = times.clone().rev().filter(|at| *at < now.plus(ATTEMPT_WINDOW_MS));
-        let frees_at =
+        let cap_lifts_at =
             (1..).zip(newest_first).find(|(nth, _)| Some(*nth) == weekly_cap).map(|(_, at)| at.plus(ATTEMPT_WINDOW_MS));
-        if let Some(at) = frees_at.filter(|at| *at > now) {
+        if let Some(at) = cap_lifts_at.filter(|at| *at > now) {
             return Some((at, WEEKLY_CAP_NOTE));
         }
         let day = site.tariff.periods(now).day;

@@ -10,7 +10,7 @@ use crate::Engine;
 impl Engine {
     /// Filters out the campaigns that call blending has suspended for this agent, and rejects the request if none
     /// remains.
-    pub(crate) fn drop_blended(
+    pub(crate) fn exclude_blended_campaigns(
         &self,
         agent: &TenantKey<AgentId>,
         campaigns: &mut Vec<(&CampaignName, &CampaignSpec)>,

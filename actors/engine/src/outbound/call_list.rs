@@ -19,7 +19,7 @@ use strowger_model::outbound::task::{
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{CampaignSpec, Site};
 use strowger_model::time::TimeMs;
-use strowger_state::outbound::is_recently_listed;
+use strowger_state::outbound::was_recently_added;
 
 use crate::Engine;
 use crate::desktop::outcomes::check_text;
@@ -229,9 +229,9 @@ impl Engine {
                 ..request
             };
             let customer = request.customer.clone().filter(|_| by_rule);
-            let listed = customer.map(|id| keys::last_listed(tenant, &id, &batch.campaign));
-            if let Some(key) = &listed
-                && self.is_listed(rows, spec, key)
+            let last_listed_key = customer.map(|id| keys::last_listed(tenant, &id, &batch.campaign));
+            if let Some(key) = &last_listed_key
+                && self.is_too_soon_to_relist(rows, spec, key)
             {
                 existing += 1;
                 continue;
@@ -250,7 +250,7 @@ impl Engine {
             } else {
                 existing += 1;
             }
-            if let Some(key) = listed {
+            if let Some(key) = last_listed_key {
                 let now = self.state.meta.now.0.to_be_bytes().to_vec();
                 self.writer(rows).put_bytes(Table::TaskIndex, &key, now);
             }
@@ -270,10 +270,10 @@ impl Engine {
     }
 
     /// Whether a rule listed the customer too recently to list them again.
-    fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
+    fn is_too_soon_to_relist(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
         let at = rows.get(Table::TaskIndex, key);
         let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
-        at.is_some_and(|at| is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now))
+        at.is_some_and(|at| was_recently_added(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now))
     }
 
     /// Records the progress of a customer scan. Stale progress from a former leader is ignored.
@@ -548,14 +548,14 @@ fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask)
 fn find_open_task(rows: &dyn Rows, tenant: &TenantId, request: &NewTask, number: E164) -> Option<Task> {
     let tasks = tasks_of_person(rows, tenant, number, request.customer.as_ref()).into_iter();
     let matches_case = |task: &Task| request.case.is_none() || task.case == request.case;
-    let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
+    let is_unclaimed = |task: &Task| task.case.is_none() && task.call().is_none();
     let open = tasks.filter(|task| {
         // An appointment gets one reminder, however often it is imported.
         let is_open = task.state.is_open() || (task.data.appointment.is_some() && !task.is_last);
         is_open
             && task.campaign == request.campaign
             && task.data.has_same_purpose(&request.data)
-            && (matches_case(task) || is_free(task))
+            && (matches_case(task) || is_unclaimed(task))
     });
     open.min_by_key(|task| !matches_case(task))
 }

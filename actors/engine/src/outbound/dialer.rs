@@ -63,7 +63,7 @@ impl Engine {
         let auto_answer = auto_answer && !agent.signed_in_by_supervisor && request != TaskRequest::RingingPreview;
         let EligibleTask { task, number, to, .. } = self.find_task(rows, &assignee, campaign, is_auto_dialled)?;
         let params = Dial { called: Some(number), auto_answer, ..Dial::new(assignee.station.1.clone(), to) };
-        let (call, _) = self.begin_dial(rows, key.0.clone(), params, self.campaign_anchor())?;
+        let (call, _) = self.begin_dial(rows, key.0.clone(), params, self.campaign_source_address())?;
         self.end_wrap_up(key)?;
         // From here on nothing can fail, so a rejected request never spends an attempt.
         let id = task.id;
@@ -140,7 +140,7 @@ impl Engine {
             let reason = format!("agent {agent} does not call for {scope}");
             return Err(Rejection::Conflict(reason));
         }
-        self.drop_blended(&assignee.key, &mut campaigns)?;
+        self.exclude_blended_campaigns(&assignee.key, &mut campaigns)?;
         campaigns.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
         // Below feature level 3, campaigns are tried in site order and share one scan budget.
         let uses_rotation = self.has_level(3);
@@ -168,7 +168,7 @@ impl Engine {
                 let Some((task, spec)) = task else { continue };
                 budget = budget.saturating_sub(1);
                 match self.check_eligibility(rows, (site, spec), task, method) {
-                    Ok(Some(found)) => return Ok(found),
+                    Ok(Some(eligible)) => return Ok(eligible),
                     Ok(None) => {}
                     Err(rejection) => {
                         last_rejection = Some(rejection);
@@ -182,17 +182,17 @@ impl Engine {
             }
         }
         if uses_rotation {
-            let mut turn = self.campaign_turn(rows, tenant, &campaigns);
-            while let Some(key) = turn.front() {
+            let mut rotation = self.campaign_rotation(rows, tenant, &campaigns);
+            while let Some(key) = rotation.front() {
                 match self.next_eligible_task(rows, &key, method) {
-                    Ok(found) => {
-                        self.charge_turn(&turn);
-                        return Ok(found);
+                    Ok(eligible) => {
+                        self.debit_front_campaign(&rotation);
+                        return Ok(eligible);
                     }
                     Err(Rejection::NoTaskDue(_)) => {}
                     Err(rejection) => last_rejection = Some(rejection),
                 }
-                turn.skip();
+                rotation.skip();
             }
         }
         let reason = format!("nobody is to be called by agent {agent} now");

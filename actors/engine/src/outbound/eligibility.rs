@@ -24,13 +24,13 @@ use crate::outbound::lead_partitions::DialCursor;
 
 #[derive(Clone, Copy)]
 pub(crate) enum ContactMethod<'a> {
-    /// By the agent at this extension.
+    /// A call that the dialer assigns to the agent at this extension.
     Agent(&'a TenantKey<Extension>),
-    /// Like `Agent`, but explicitly requested. The call waits for `cps_out` instead of being rejected.
+    /// A call that the agent at this extension requested. It waits for `cps_out` instead of being rejected.
     Requested(&'a TenantKey<Extension>),
-    /// By a call without an agent.
+    /// A call without an agent.
     Call,
-    /// By a message.
+    /// An SMS or e-mail.
     Text,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct EligibleTask {
     pub(crate) task: Task,
     /// The number selected from the task's numbers.
     pub(crate) number: E164,
-    /// The dial string for that number.
+    /// The dial string for `number`.
     pub(crate) to: String,
     /// An earlier call was abandoned, so an overdial call is not allowed.
     pub(crate) needs_agent: bool,
@@ -53,7 +53,7 @@ enum Verdict {
     Close(TaskState, &'static str),
     /// The campaign cannot place any call now.
     Stop(Rejection),
-    /// Its trunks or its bot are unavailable.
+    /// The campaign's trunks or its bot are unavailable.
     Held(DialHold),
 }
 
@@ -78,9 +78,9 @@ impl Engine {
         for _ in 0..limits::TASKS_SCANNED {
             let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
             if let Some(task) = read_task(rows, tenant, next.ok_or_else(no_task_due)?)
-                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, method)?
+                && let Some(eligible) = self.check_eligibility(rows, (&*site, spec), task, method)?
             {
-                return Ok(found);
+                return Ok(eligible);
             }
         }
         Err(no_task_due())
@@ -270,11 +270,11 @@ impl Engine {
         let mut is_temporary = false;
         let (trunks, number) =
             outbound_route(site, &to).map(|(rule, number)| (rule.trunks.clone(), number)).unwrap_or_default();
-        for choice in trunks {
-            if spec.trunk.as_ref().is_some_and(|only| *only != choice.value) {
+        for entry in trunks {
+            if spec.trunk.as_ref().is_some_and(|only| *only != entry.value) {
                 continue;
             }
-            let trunk = (site.tenant.clone(), choice.value);
+            let trunk = (site.tenant.clone(), entry.value);
             let is_disabled = self.state.trunks.get(&trunk).is_some_and(|row| row.is_disabled);
             match self.trunk_limit(&trunk, &number) {
                 None if !is_disabled && self.has_trunk_capacity(site, &trunk) => {

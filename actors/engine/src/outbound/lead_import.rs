@@ -20,7 +20,7 @@ use strowger_model::site::Site;
 use crate::Engine;
 use crate::outbound::call_list::{PlannedTask, campaign_of, resolve_task_number};
 
-const MARKED: &str = "marked do-not-call in a lead file";
+const LEAD_FILE_DNC_REASON: &str = "marked do-not-call in a lead file";
 const AMBIGUOUS: &str = "a finished lead has this ID with another number, and may be the same person; if it is not, \
     give the row another ID or none";
 const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and name; add the number";
@@ -53,7 +53,7 @@ impl Engine {
         if batch.leads.len() > limits::TASKS_PER_COMMAND {
             return Err(Rejection::Unreadable);
         }
-        let list = Some(self.open_list(tenant, &batch).map_err(Rejection::List)?);
+        let list = Some(self.upsert_list(tenant, &batch).map_err(Rejection::List)?);
         let mut report = LeadsImported::default();
         for (index, mut new) in (0u64..).zip(std::mem::take(&mut batch.leads)) {
             new.task.campaign = batch.campaign.clone();
@@ -98,15 +98,15 @@ impl Engine {
         let address = request.data.values.get(EMAIL).and_then(|text| address_key(text));
         if action != LeadAction::Dial
             && resolve_task_number(rows, tenant, &request, address).is_err()
-            && let Err(reason) = self.complete_by_id(rows, tenant, &new.lead, &mut request)
+            && let Err(reason) = self.fill_recipient_by_id(rows, tenant, &new.lead, &mut request)
         {
             return Ok(RowResult::Rejected(reason));
         }
         let extra_numbers = new.lead.alternates.iter().chain(&new.lead.other_numbers);
         let mut recipients = request.number.into_iter().chain(address).chain(extra_numbers.copied());
-        let is_open =
+        let is_dialable =
             action == LeadAction::Dial && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
-        let planned = if is_open {
+        let planned = if is_dialable {
             self.plan_task(rows, tenant, request)?
         } else {
             PlannedTask {
@@ -119,7 +119,7 @@ impl Engine {
         let mut task = self.build_task(tenant, planned);
         task.lead = new.lead;
         // Taken before shared numbers are dropped, since a DNC mark covers every number in the row.
-        let marked = task.known_numbers();
+        let row_numbers = task.known_numbers();
         let (mut matches, mut others): (Vec<Task>, Vec<Task>) =
             task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other));
         drop_shared_numbers(&mut task, &others);
@@ -134,11 +134,11 @@ impl Engine {
         }
         flags.is_ambiguous = action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
         let blocks_import = |other: &Task| other.state == TaskState::DoNotCall || stays_closed(other, batch.recycle);
-        if is_open && matches.is_empty() && others.iter().any(blocks_import) {
+        if is_dialable && matches.is_empty() && others.iter().any(blocks_import) {
             return Ok(RowResult::Rejected(AMBIGUOUS));
         }
         match action {
-            LeadAction::Dial if is_open => {
+            LeadAction::Dial if is_dialable => {
                 return Ok(self.add_open_lead(rows, site, task, matches, batch.recycle, flags));
             }
             LeadAction::Dial => {}
@@ -149,12 +149,14 @@ impl Engine {
             LeadAction::DoNotCall | LeadAction::Suppress => {
                 let same_id = matches.iter().filter(|other| task.has_same_id(other));
                 let list = (tenant, batch.dnc_list.as_ref());
-                let shared = same_id
+                let membership_numbers = same_id
                     .clone()
                     .flat_map(|other| &other.lead.memberships)
                     .flat_map(|membership| &membership.numbers);
-                for number in same_id.flat_map(Task::numbers).chain(shared.copied()).chain(marked).chain(address) {
-                    self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
+                for number in
+                    same_id.flat_map(Task::numbers).chain(membership_numbers.copied()).chain(row_numbers).chain(address)
+                {
+                    self.add_to_dnc(rows, list, number, (LEAD_FILE_DNC_REASON.to_owned(), None));
                 }
             }
         }
@@ -162,8 +164,8 @@ impl Engine {
             self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
         }
         // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
-        let is_kept = action == LeadAction::DoNotCall || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
-        if matches.is_empty() && is_kept {
+        let should_store = action == LeadAction::DoNotCall || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
+        if matches.is_empty() && should_store {
             task.state = TaskState::DoNotCall;
             self.insert_task(rows, task);
         }
@@ -171,7 +173,7 @@ impl Engine {
     }
 
     /// Fills in the recipient of a row without a number from the lead with the same ID.
-    fn complete_by_id(
+    fn fill_recipient_by_id(
         &self,
         rows: &dyn Rows,
         tenant: &TenantId,
@@ -214,7 +216,7 @@ impl Engine {
         for other in &mut matches {
             // The sweep of an ended list may not have reached it yet.
             if other.is_waiting() && self.list_of(other).is_some_and(|list| list.has_ended(self.state.meta.now)) {
-                self.settle_lead(rows, other);
+                self.reassign_or_close_lead(rows, other);
                 if let Some(stored) = read_task(rows, &site.tenant, other.id) {
                     *other = stored;
                 }
@@ -294,8 +296,8 @@ impl Engine {
             is_heading(heading, "status")
                 || row.columns.iter().any(|(column, value)| *value == row.status && is_heading(heading, column))
         };
-        let shared = task.lead.memberships.iter_mut().map(|membership| (membership.list, &mut membership.columns));
-        for (id, columns) in shared.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
+        let other_lists = task.lead.memberships.iter_mut().map(|membership| (membership.list, &mut membership.columns));
+        for (id, columns) in other_lists.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
             let key = (task.tenant.clone(), task.campaign.clone(), id);
             let Some(list) = self.state.lead_lists.get(&key) else {
                 continue;
@@ -317,13 +319,13 @@ impl Engine {
         // A callback promised for a case is still made.
         let matches: Vec<&Task> = matches.iter().filter(|task| task.case.is_none()).collect();
         for before in &matches {
-            let is_known = before.lead.closed == Some(LeadClosure::FileStatus);
+            let is_closed_by_status = before.lead.closed == Some(LeadClosure::FileStatus);
             let is_recycled = before.lead.is_status_recycled && before.lead.status == row.lead.status;
             if is_recycled || before.state == TaskState::DoNotCall {
                 continue;
             }
             let mut task = (*before).clone();
-            if task.lead.list.is_some() || !is_known {
+            if task.lead.list.is_some() || !is_closed_by_status {
                 task.lead.status.clone_from(&row.lead.status);
             }
             finish(&mut task);
@@ -343,12 +345,12 @@ impl Engine {
     }
 
     /// Closes a lead as do-not-call, even if it is finished or lacks the blocked number.
-    fn block_lead(&mut self, rows: &mut dyn Rows, id: TaskId, row: &Task, is_marked: bool) {
+    fn block_lead(&mut self, rows: &mut dyn Rows, id: TaskId, row: &Task, is_marked_dnc: bool) {
         let Some(before) = read_task(rows, &row.tenant, id) else {
             return;
         };
         let mut task = before.clone();
-        if is_marked {
+        if is_marked_dnc {
             self.copy_status(&mut task, &row.lead);
         }
         if task.state != TaskState::DoNotCall {

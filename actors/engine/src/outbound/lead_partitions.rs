@@ -91,9 +91,9 @@ impl Engine {
 
     /// The list that should dial a lead: an active one before a paused one, then by priority. A tie keeps the current one.
     pub(super) fn preferred_list(&self, task: &Task) -> Option<ListId> {
-        let shared = task.lead.memberships.iter().map(|membership| membership.list);
+        let other_lists = task.lead.memberships.iter().map(|membership| membership.list);
         // `max_by_key` returns the last of equal items, so the current list goes last.
-        shared.chain([task.lead.list?]).max_by_key(|id| {
+        other_lists.chain([task.lead.list?]).max_by_key(|id| {
             let list = self.state.lead_lists.get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
             let priority = if task.lead.is_priority { 0 } else { list.priority };
             Some((!list.is_deleted(), !list.has_ended(self.state.meta.now), !list.is_paused, priority))

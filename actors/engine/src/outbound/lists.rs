@@ -19,7 +19,7 @@ use crate::Engine;
 
 impl Engine {
     /// Finds or creates the list of a batch, and applies the batch's settings and headings.
-    pub(crate) fn open_list(&mut self, tenant: &TenantId, batch: &LeadBatch) -> Result<ListId, ListError> {
+    pub(crate) fn upsert_list(&mut self, tenant: &TenantId, batch: &LeadBatch) -> Result<ListId, ListError> {
         let now = self.state.meta.now;
         let existing = self.list_named(tenant, &batch.campaign, &batch.list).cloned();
         let is_new = existing.is_none();
@@ -157,7 +157,9 @@ impl Engine {
                     list.recycled += u64::from(is_reopened);
                     list.not_recycled += u64::from(!is_reopened);
                 }
-                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => self.settle_lead(rows, &task),
+                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => {
+                    self.reassign_or_close_lead(rows, &task)
+                }
                 SweepAction::Delete if task.lead.memberships.is_empty() => self.delete_lead(rows, &task),
                 SweepAction::Delete => self.remove_membership(rows, &task, id),
                 SweepAction::Recycle(_) | SweepAction::Expire | SweepAction::Reassign => {}
@@ -180,7 +182,7 @@ impl Engine {
     }
 
     /// Moves a waiting lead to the list that should dial it, or closes it if all its lists have ended.
-    pub(super) fn settle_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
+    pub(super) fn reassign_or_close_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let task = before.clone().on_list(self.preferred_list(before));
         if self.list_of(&task).is_some_and(|list| list.has_ended(self.state.meta.now)) {
             self.write_task(rows, Some(before), withdraw_lead(before));

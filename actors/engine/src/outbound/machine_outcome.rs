@@ -10,13 +10,13 @@ use strowger_state::store::read_row;
 use crate::Engine;
 
 impl Engine {
-    /// True if this is the built-in outcome, and it is available.
+    /// True if `name` is the built-in answering-machine outcome, and the feature level supports it.
     pub(crate) fn is_machine_outcome(&self, name: &str) -> bool {
         self.has_level(3) && name == MACHINE_OUTCOME
     }
 
-    /// Moves a counted predictive call between `answered` and `machines`, after its mark was set or withdrawn.
-    pub(crate) fn recount_machine(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
+    /// Moves a counted predictive call between `answered` and `machines`, after `MACHINE_OUTCOME` was set or withdrawn.
+    pub(crate) fn recount_machine_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
         let call_task =
             cdr.task.as_ref().filter(|call_task| call_task.predictive_status.is_some() && self.has_level(3))?;
         let campaign = (cdr.tenant.clone(), call_task.campaign.clone());

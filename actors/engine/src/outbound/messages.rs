@@ -19,9 +19,9 @@ use strowger_state::outbound::{TASK_HEADER, task_id};
 use crate::Engine;
 
 pub(crate) enum WithholdReason {
-    /// It stays in the outbox.
+    /// The message stays in the outbox.
     Until(TimeMs),
-    /// It is never sent.
+    /// The message is never sent.
     Cancelled(&'static str),
 }
 
@@ -72,13 +72,13 @@ impl Engine {
         if client_limits.hours.as_ref().is_some_and(|hours| !self.is_open(&site.tenant, hours)) {
             return Some(Limit::Hours);
         }
-        let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
+        let (periods, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
         let budgets = [
-            (Limit::CostPerDay, client_limits.cost_per_day, spent.map_or(0, |row| row.day.in_period(now.day).cost)),
+            (Limit::CostPerDay, client_limits.cost_per_day, spent.map_or(0, |row| row.day.in_period(periods.day).cost)),
             (
                 Limit::CostPerMonth,
                 client_limits.cost_per_month,
-                spent.map_or(0, |row| row.month.in_period(now.month).cost),
+                spent.map_or(0, |row| row.month.in_period(periods.month).cost),
             ),
         ];
         budgets.into_iter().find_map(|(limit, max, spent)| (spent.saturating_add(cost) > max?).then_some(limit))
@@ -86,11 +86,11 @@ impl Engine {
 
     /// Counts a message against its client's spending limits.
     pub(crate) fn charge_message(&mut self, site: &Site, spec: &CampaignSpec) -> Option<()> {
-        let (now, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
+        let (periods, cost) = (site.tariff.periods(self.state.meta.now), spec.content.message_cost?);
         let key = (site.tenant.clone(), Payer::Client(site.client_of_campaign(spec)?.clone()));
         self.limits_of(&key).filter(|limits| limits.limits_cost())?;
         let row = self.spending_row(&key);
-        for (spent, period) in [(&mut row.day, now.day), (&mut row.month, now.month)] {
+        for (spent, period) in [(&mut row.day, periods.day), (&mut row.month, periods.month)] {
             *spent = spent.in_period(period);
             spent.cost = spent.cost.saturating_add(cost);
         }

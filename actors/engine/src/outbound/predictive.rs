@@ -70,8 +70,8 @@ impl Engine {
                 let reason = "the abandon limit admits no further surplus call";
                 return Err(Rejection::Conflict(reason.to_owned()));
             }
-            let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
-            if found.needs_agent {
+            let eligible = self.next_eligible_task(rows, key, ContactMethod::Call)?;
+            if eligible.needs_agent {
                 // The task is at the head of the list, so the next free agent gets it. That invalidates the rest of the
                 // plan.
                 let mut result = Ok(());
@@ -83,7 +83,7 @@ impl Engine {
                 }
                 return result;
             }
-            let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            let call = self.campaign_source_address().and_then(|anchor| self.dial_unattended(rows, eligible, anchor));
             call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
         }
         Ok(())

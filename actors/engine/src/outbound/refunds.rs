@@ -53,7 +53,7 @@ impl Engine {
     /// Refunds the attempts in each run of consecutive failures that has opened a circuit breaker.
     pub(crate) fn refund_streaks(&mut self, rows: &mut dyn Rows) {
         for (breaker, task, call) in std::mem::take(&mut self.state.batch.tasks.refunds) {
-            self.refund_charged(rows, &breaker, task, call);
+            self.refund_streak_attempt(rows, &breaker, task, call);
             if self.state.breakers.get(&breaker).is_some_and(|row| row.run_status().is_some())
                 && let Some(task) = read_task(rows, &breaker.0, task)
                 && !task.rechecks_invalid_number(rows, call)
@@ -85,7 +85,7 @@ impl Engine {
         Some(())
     }
 
-    fn refund_charged(
+    fn refund_streak_attempt(
         &mut self,
         rows: &mut dyn Rows,
         breaker: &TenantKey<CallProvider>,
@@ -94,20 +94,20 @@ impl Engine {
     ) -> Option<()> {
         let before = read_task(rows, &breaker.0, id).filter(|task| task.tries > 0)?;
         let last = before.attempts.last().filter(|last| last.call == call && last.outcome.is_none())?;
-        let open = self.state.breakers.get(breaker)?.open.as_ref()?;
-        let reason = format!("{}: {}", breaker.1, open.reason);
+        let outage = self.state.breakers.get(breaker)?.open.as_ref()?;
+        let reason = format!("{}: {}", breaker.1, outage.reason);
         let refunds = Refunds {
             first: Some(call),
             count: 1,
             strikes: 0,
             after_ringing: before.refunds.after_ringing,
-            known_status: open.run_status,
+            known_status: outage.run_status,
         };
-        let refund_for = |dispute: Dispute| {
+        let refund_for = |suspected_fault: Dispute| {
             // After a trunk failover, the call's result may have come from the callee via another trunk.
-            if dispute.call != call || dispute.is_callee_result != refunds.known_status.is_some() {
+            if suspected_fault.call != call || suspected_fault.is_callee_result != refunds.known_status.is_some() {
                 None
-            } else if dispute.has_rung {
+            } else if suspected_fault.has_rung {
                 refunds.refund_after_ringing(reason)
             } else {
                 Some(Refund { refunds, delay_ms: Some(1), reason, has_rung: false })

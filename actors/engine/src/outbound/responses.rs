@@ -32,7 +32,7 @@ impl Engine {
         }
     }
 
-    /// A spoken answer counts even if the respondent ends it by hanging up.
+    /// A recorded answer counts even if the respondent ends it by hanging up.
     pub(crate) fn store_recorded_response(&mut self, id: CallId, question: &str, recording: String) {
         if self.campaign_content(id).is_some_and(|content| content.questions.iter().any(|name| name == question))
             && let Some(call) = self.state.calls.get_mut(&id)
@@ -59,9 +59,9 @@ impl Engine {
         let (status, cells) = if counts.is_over_quota(content, values, response) {
             (SurveyStatus::OverQuota, BTreeSet::new())
         } else if answers.contains_key(content.questions.last()?) {
-            let chosen = answers.iter().map(|(name, value)| answer_cell(site, content, name, value));
-            let capped = content.quotas.keys().filter(|cell| is_in_cell(values, cell)).cloned();
-            (SurveyStatus::Complete, chosen.chain(capped).collect())
+            let answer_cells = answers.iter().map(|(name, value)| answer_cell(site, content, name, value));
+            let quota_cells = content.quotas.keys().filter(|cell| is_in_cell(values, cell)).cloned();
+            (SurveyStatus::Complete, answer_cells.chain(quota_cells).collect())
         } else {
             (SurveyStatus::Partial, BTreeSet::new())
         };
@@ -75,12 +75,12 @@ impl Engine {
         let spec = self.site(&task.tenant).and_then(|site| site.campaign(&task.campaign));
         // Only a call without an agent starts with the callee's leg.
         let callee = cdr.legs.first().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
-        let is_served = callee.is_some_and(|leg| leg.answered_at.is_some())
+        let was_handled_without_agent = callee.is_some_and(|leg| leg.answered_at.is_some())
             && (!cdr.menus.is_empty() || (self.has_level(3) && cdr.disposition == Disposition::Answered));
         let has_bot_failed = task.response.answers.is_empty()
             && self.auto_dial_of(cdr.call).is_some_and(|dial| dial.bot_served == Some(false));
         (cdr.answered_at.is_some() && !(self.has_level(3) && cdr.is_marked_machine()))
-            || (is_served
+            || (was_handled_without_agent
                 && !has_bot_failed
                 && !is_machine(&cdr.data)
                 && spec.is_some_and(|spec| spec.content.is_agentless()))

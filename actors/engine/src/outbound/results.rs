@@ -78,13 +78,13 @@ impl Engine {
         self.collect_answers(&mut task, &cdr.data);
         // Despite the failure, no refund is due if the call reached an agent, or produced a survey answer or an
         // outcome.
-        let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
-        if let Some(refund) = refund.filter(|_| is_unsettled && confirmed_invalid.is_none()) {
+        let lacks_contact_and_outcome = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
+        if let Some(refund) = refund.filter(|_| lacks_contact_and_outcome && confirmed_invalid.is_none()) {
             self.refund_task(rows, &mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }
         if is_current {
-            let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
+            let dial = self.auto_dial_of(cdr.call).filter(|_| lacks_contact_and_outcome);
             task.disputed = dial.filter(|_| confirmed_invalid.is_none()).and_then(|dial| dial.dispute(cdr.call));
             task.refunds = Refunds {
                 after_ringing: task.disputed.map_or(0, |_| task.refunds.after_ringing),
@@ -105,7 +105,7 @@ impl Engine {
         let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
         Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
             // During an outage every call gets the same response, so it is no evidence that this number is invalid.
-            DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => DialResult::Failed,
+            DialResult::InvalidNumber if outage.is_some_and(|outage| outage.run_status.is_some()) => DialResult::Failed,
             DialResult::Answered if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) => {
                 DialResult::Failed
             }
@@ -152,7 +152,7 @@ impl Engine {
         }
         let tries = task.tries;
         let due = match task.agreed_callback.take() {
-            Some(agreed) => agreed,
+            Some(callback_at) => callback_at,
             // Unless the agent merely missed the call, the task is delayed, or it would be offered again immediately.
             None if was_accepted || is_skipped => now.plus(limits::TASK_RETRY_MS),
             None => now,
@@ -217,7 +217,7 @@ impl Engine {
                 return self.task_event("task.never", task, Some(cdr.call));
             }
             _ if task.is_last || task.attempts.len() >= limits::TASK_ATTEMPTS => None,
-            (_, Some(agreed)) => Some(agreed.max(now)),
+            (_, Some(callback_at)) => Some(callback_at.max(now)),
             (Some(Retry::After(after_ms)), None) => Some(now.plus(after_ms)),
             (Some(Retry::Done), None) => None,
             (None, None) if is_answered => None,
@@ -270,7 +270,7 @@ impl Engine {
         }
         attempt.outcome.clone_from(&outcome);
         if self.has_level(3) {
-            task.apply_machine_mark(cdr);
+            task.apply_amd_disposition(cdr);
         }
         let last = task.attempts.last().map(|last| last.call);
         let is_idle = task.call().is_none() && task.state != TaskState::DoNotCall;

@@ -50,12 +50,12 @@ impl Engine {
         let mut budget = planner_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
         // Each call is dialled on behalf of one agent, so campaigns compete only for the agents that they share.
         // Seeded by the log index, so that every node draws the same agent.
-        let draw = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
-        let agents = pool.iter().cycle().skip(draw % pool.len().max(1));
+        let random_offset = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
+        let agents = pool.iter().cycle().skip(random_offset % pool.len().max(1));
         for agent in agents.take(limits::CALLS_PER_PACING_PLAN) {
             let mut campaigns = self.automatic_campaigns(&site);
             campaigns.retain(|(name, _)| self.dials_for(agent, name));
-            let cost = self.dial_in_turn(rows, (planner, pool.as_slice()), &campaigns)?;
+            let cost = self.dial_next_in_rotation(rows, (planner, pool.as_slice()), &campaigns)?;
             budget = budget.saturating_sub(cost.unwrap_or(planner_cost));
             // Rounds to the nearest whole call, since other campaigns' costs do not divide the budget evenly.
             if budget <= planner_cost / 2 {
@@ -85,25 +85,25 @@ impl Engine {
 
     /// Starts one call for the next campaign in the rotation, and returns its cost. Returns `None` if that campaign has
     /// to wait for a free agent.
-    fn dial_in_turn(
+    fn dial_next_in_rotation(
         &mut self,
         rows: &mut dyn Rows,
         (planner, pool): (&CampaignKey, &[TenantKey<AgentId>]),
         campaigns: &[(&CampaignName, &CampaignSpec)],
     ) -> Result<Option<u32>, Rejection> {
-        let mut turn = self.campaign_turn(rows, &planner.0, campaigns);
+        let mut rotation = self.campaign_rotation(rows, &planner.0, campaigns);
         let mut rejection = Rejection::NoTaskDue(format!("no task of campaign {} is due", planner.1));
-        while let Some(key) = turn.front() {
+        while let Some(key) = rotation.front() {
             match self.dial_for_campaign(rows, (planner, pool), &key) {
                 Ok(None) => return Ok(None),
                 Ok(cost) => {
-                    self.charge_turn(&turn);
+                    self.debit_front_campaign(&rotation);
                     return Ok(cost);
                 }
                 Err(error) if key == *planner => rejection = error,
                 Err(_) => {}
             }
-            turn.skip();
+            rotation.skip();
         }
         Err(rejection)
     }
@@ -114,12 +114,12 @@ impl Engine {
         (planner, pool): (&CampaignKey, &[TenantKey<AgentId>]),
         key: &CampaignKey,
     ) -> Result<Option<u32>, Rejection> {
-        let found = self.next_eligible_task(rows, key, ContactMethod::Call)?;
+        let eligible = self.next_eligible_task(rows, key, ContactMethod::Call)?;
         let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive);
         // The forecast holds only if every agent in the pool can take the call.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
-        if is_predictive && is_covered && !found.needs_agent && self.overdial_budget(key) > 0 {
-            let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
+        if is_predictive && is_covered && !eligible.needs_agent && self.overdial_budget(key) > 0 {
+            let call = self.campaign_source_address().and_then(|anchor| self.dial_unattended(rows, eligible, anchor));
             let call = call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
             // Makes the plan stale even if the call belongs to another campaign.
             self.campaign_row_mut(planner).dialer.last_call = Some(call);

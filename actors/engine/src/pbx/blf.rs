@@ -73,11 +73,11 @@ impl Engine {
             let unknown = if exists(subscriber) { &request.watched } else { subscriber };
             return Err(Rejection::NotFound(format!("extension {unknown}")));
         }
-        let first = (tenant.clone(), subscriber.clone(), String::new());
-        let existing = self.state.subscriptions.range(first..);
-        let own_rows = existing
+        let range_start = (tenant.clone(), subscriber.clone(), String::new());
+        let existing = self.state.subscriptions.range(range_start..);
+        let subscriber_rows = existing
             .take_while(|((row_tenant, row_subscriber, _), _)| row_tenant == tenant && row_subscriber == subscriber);
-        let existing: Vec<&SubscriptionRow> = own_rows.map(|(_, row)| row).collect();
+        let existing: Vec<&SubscriptionRow> = subscriber_rows.map(|(_, row)| row).collect();
         let is_full = existing.len() >= limits::SUBSCRIPTIONS_PER_EXTENSION;
         if !is_full && self.state.subscriptions.len() < limits::SUBSCRIPTIONS {
             return Ok(());
@@ -94,9 +94,9 @@ impl Engine {
     }
 
     /// Ends a subscription that the phone no longer recognises or responds to, unless it has been refreshed since.
-    pub(crate) fn subscription_lost(&mut self, key: &SubscriptionKey, renewed: u64) -> Reply {
+    pub(crate) fn subscription_lost(&mut self, key: &SubscriptionKey, refreshed_index: u64) -> Reply {
         let row = self.state.subscriptions.get(key);
-        if row.is_none_or(|row| row.refreshed_index != renewed) {
+        if row.is_none_or(|row| row.refreshed_index != refreshed_index) {
             return subscription_not_found();
         }
         self.end_subscription(key);

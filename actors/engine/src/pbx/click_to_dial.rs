@@ -29,7 +29,7 @@ impl Engine {
                 .map(|number| self.route_dialled(&tenant, &from, number));
             self.dial_customer_first(rows, tenant, &request, &routes).map_err(Rejection::CallControl)
         } else {
-            self.begin_dial(rows, tenant, request, self.pick_anchor())
+            self.begin_dial(rows, tenant, request, self.pick_source_address())
         };
         let (outcome, call, error) = match &started {
             Ok((call, _)) => ("done", Some(call.to_string()), None),

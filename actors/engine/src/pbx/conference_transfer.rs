@@ -21,7 +21,7 @@ impl Engine {
         let is_removed = room_call
             .moderation()
             .and_then(|moderation| moderation.participants.get(&replaced_leg))
-            .is_some_and(|replaced_leg| replaced_leg.disconnect_deadline.is_some());
+            .is_some_and(|participant| participant.disconnect_deadline.is_some());
         let transferor = room_call
             .connected_legs()
             .find(|leg| leg.id == replaced_leg && leg.desired == DesiredLegState::Answer && !is_removed)

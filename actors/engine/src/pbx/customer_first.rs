@@ -30,7 +30,7 @@ impl Engine {
     ) -> Result<(CallId, LegId), ControlError> {
         let site = self.site(&tenant).cloned().ok_or(ControlError::NoTrunk)?;
         self.check_customer_first(rows, &site, request, routes)?;
-        let (address, epoch, node) = self.pick_anchor().ok_or(ControlError::NoTrunk)?;
+        let (address, epoch, node) = self.pick_source_address().ok_or(ControlError::NoTrunk)?;
         let from = Caller::from_extension(request.extension.clone());
         // Customers and clients are matched as for a call to the second party's number.
         let mut arrived = CallArrived {

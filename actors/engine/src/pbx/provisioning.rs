@@ -137,8 +137,8 @@ impl Engine {
 
     /// An encrypted secret, including pending writes of the current entry.
     pub(crate) fn sealed_secret(&self, rows: &dyn Rows, key: &TenantKey<Extension>) -> Option<Vec<u8>> {
-        let mut written = self.state.batch.secrets.iter().rev();
-        match written.find(|(other, _)| other == key) {
+        let mut pending_writes = self.state.batch.secrets.iter().rev();
+        match pending_writes.find(|(other, _)| other == key) {
             Some((_, secret)) => secret.clone(),
             None => rows.get(Table::Secret, &secret_key(&key.0, &key.1)),
         }

@@ -25,8 +25,8 @@ impl Engine {
         };
         let caller_host = call.caller().and_then(|leg| leg.remote.as_deref());
         let caller_host = caller_host.map(host_part);
-        let is_only = targets.len() == 1;
-        targets.retain(|target| !is_only && Some(host_part(&target.uri)) != caller_host);
+        let is_only_phone = targets.len() == 1;
+        targets.retain(|target| !is_only_phone && Some(host_part(&target.uri)) != caller_host);
         true
     }
 

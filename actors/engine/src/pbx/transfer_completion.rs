@@ -51,8 +51,9 @@ impl Engine {
         let to = call.transfers.last().map(|last| last.to.clone());
         let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
         let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
-        let named = named_queue(site, &to).filter(|_| transferor.extension.is_some() && self.has_level(2));
-        let destination = named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), transferor, &to));
+        let queue_destination = named_queue(site, &to).filter(|_| transferor.extension.is_some() && self.has_level(2));
+        let destination =
+            queue_destination.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), transferor, &to));
         let destination = self.or_direct_voicemail(site, transferor, &to, destination);
         let is_target = |leg: &LegRow| match &destination {
             Destination::Extension(number) => self.party_at(call, leg).extension.as_ref() == Some(number),

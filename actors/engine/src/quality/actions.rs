@@ -13,7 +13,7 @@ use strowger_model::security::access::Role;
 use crate::Engine;
 
 /// The event type of a change, or why it is refused.
-type Outcome = Result<&'static str, String>;
+type EditResult = Result<&'static str, String>;
 
 impl Engine {
     pub(crate) fn change_review(&mut self, rows: &mut dyn Rows, change: ReviewChange) -> Reply {
@@ -49,7 +49,7 @@ impl Engine {
         Ok(id)
     }
 
-    fn edit_review(&self, row: &mut ReviewRow, action: ReviewAction) -> Outcome {
+    fn edit_review(&self, row: &mut ReviewRow, action: ReviewAction) -> EditResult {
         let (by, at) = (self.state.batch.author.clone().unwrap_or_default(), self.state.meta.now);
         let is_admin = self.state.batch.role == Some(Role::Admin);
         let agent = row.work.agent.to_string();
@@ -94,7 +94,7 @@ impl Engine {
     }
 }
 
-fn add_evaluation(row: &mut ReviewRow, evaluation: Evaluation, revises: bool) -> Outcome {
+fn add_evaluation(row: &mut ReviewRow, evaluation: Evaluation, revises: bool) -> EditResult {
     if let Some(current) = row.current().filter(|_| !revises) {
         return Err(format!("{} has already scored this review: submit a revision to replace the score", current.by));
     }

@@ -222,7 +222,7 @@ impl Engine {
             }
             RecordingChange::Hold(_) if must_erase => {
                 writer.delete(Table::Recording, &key);
-                self.release_flow_recording_quota(row.spoken_ms());
+                self.release_flow_recording_quota(row.recorded_answer_ms());
                 return Reply::Done;
             }
             RecordingChange::Hold(on) => {
@@ -242,7 +242,7 @@ impl Engine {
             }
             RecordingChange::Remove => {
                 writer.delete(Table::Recording, &key);
-                self.release_flow_recording_quota(row.spoken_ms());
+                self.release_flow_recording_quota(row.recorded_answer_ms());
                 return Reply::Done;
             }
         }

@@ -16,7 +16,7 @@ impl Engine {
         let Some(source) = self.state.calls.get(&from) else {
             return;
         };
-        let (before, rule) = (source.recording.clone(), self.rule_without_agents(source));
+        let (before, rule) = (source.recording.clone(), self.recording_rule_without_agents(source));
         let inherits = self.has_level(2);
         let Some(recording) = self.state.calls.get_mut(&to).map(|call| &mut call.recording) else {
             return;
@@ -31,7 +31,7 @@ impl Engine {
 
     /// Whether the call's first party has opted out, or arrived by a route that is never recorded.
     pub(crate) fn forbids_recording(&self, call: &CallRow) -> bool {
-        call.recording.is_refused || self.rule_without_agents(call) == Some(RecordRule::Never)
+        call.recording.is_refused || self.recording_rule_without_agents(call) == Some(RecordRule::Never)
     }
 
     /// Schedules a policy check of the `affected` calls for later in this commit, after a change outside their rows.

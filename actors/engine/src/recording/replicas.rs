@@ -69,14 +69,14 @@ impl Engine {
         Reply::Done
     }
 
-    pub(crate) fn record_replicas(&mut self, rows: &mut dyn Rows, node: NodeId, copies: &[AudioReplica]) -> Reply {
+    pub(crate) fn record_replicas(&mut self, rows: &mut dyn Rows, node: NodeId, reports: &[AudioReplica]) -> Reply {
         if !self.state.nodes.contains_key(&node) {
             return Reply::Refused(Rejection::NotFound(node.to_string()));
         }
         let nodes: BTreeSet<NodeId> = self.state.nodes.keys().copied().collect();
         let mut messages = BTreeSet::new();
         let mut writer = self.writer(rows);
-        for report in copies {
+        for report in reports {
             let row_key = report.recording.0.to_be_bytes();
             if let Some(mut row) = writer.read::<RecordingRow>(Table::Recording, &row_key) {
                 row.replicas.retain(|replica| nodes.contains(replica));

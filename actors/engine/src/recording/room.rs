@@ -32,10 +32,10 @@ impl Engine {
     pub(crate) fn track_room_notices(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let previous = &call.recording.room.as_ref()?.notified;
-        let now = call.recording.running().filter(|_| call.is_recordable()).map(|_| self.state.meta.now);
+        let notice_start = call.recording.running().filter(|_| call.is_recordable()).map(|_| self.state.meta.now);
         let notified = call
             .connected_legs()
-            .filter_map(|leg| Some((leg.id, previous.get(&leg.id).copied().or(now.filter(|_| !leg.held))?)))
+            .filter_map(|leg| Some((leg.id, previous.get(&leg.id).copied().or(notice_start.filter(|_| !leg.held))?)))
             .collect();
         self.state.calls.get_mut_untracked(&id)?.recording.room.as_mut()?.notified = notified;
         Some(())

@@ -73,12 +73,12 @@ impl Engine {
             let mut account = suspect.account.unwrap_or_default();
             account.truncate(account.floor_char_boundary(limits::BANNED_ACCOUNT_BYTES));
             let key = (source, account);
-            let before = self.state.bans.get(&key).map(|row| row.level);
+            let current_level = self.state.bans.get(&key).map(|row| row.level);
             // A ban can only escalate, for example from throttling for a scan to a block for brute force.
             if let Some((level, duration_ms)) = self.ban_level_for(&key, suspect.cause)
-                && before.is_none_or(|before| before < level)
+                && current_level.is_none_or(|current_level| current_level < level)
             {
-                if before.is_none() {
+                if current_level.is_none() {
                     self.evict_ban_if_full();
                 }
                 let until = self.state.meta.now.plus(duration_ms);

@@ -129,8 +129,8 @@ impl Engine {
 
     /// Opens the bill of a new trunk leg, for all payers that have limits.
     pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: BillableCall, trunk: &TrunkName) {
-        if let Some(before) = &outgoing.replaces {
-            self.withdraw_bill(before.leg);
+        if let Some(replaced) = &outgoing.replaces {
+            self.withdraw_bill(replaced.leg);
         }
         let now = self.state.meta.now;
         let keys = self.accounted_payers(&outgoing, trunk);

@@ -14,7 +14,7 @@ use crate::Engine;
 impl Engine {
     /// Marks a trunk as suspect if the call's node reports possible spoofing.
     pub(crate) fn flag_spoofed_calls(&mut self, trunk: &TenantKey<TrunkName>, ack: AckProof) {
-        let until = self.state.meta.now.plus(limits::FORGERY_SUSPICION_MS);
+        let until = self.state.meta.now.plus(limits::SPOOFING_SUSPICION_MS);
         if ack == AckProof::Suspect {
             self.trunk_row_mut(trunk).suspect_until = until;
         }

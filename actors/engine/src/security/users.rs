@@ -51,14 +51,14 @@ impl Engine {
         if let Err(rejection) = self.check_user(&user) {
             return Reply::Refused(rejection);
         }
-        self.occupy_extension(&user);
+        self.reset_extension_for_user(&user);
         self.event("user.added", user.name(), [("role", user.access.role_name().into())]);
         self.state.users.insert(user);
         Reply::Done
     }
 
     /// Clears the previous user's settings at a portal user's extension.
-    fn occupy_extension(&mut self, user: &UserRow) {
+    fn reset_extension_for_user(&mut self, user: &UserRow) {
         let tenant = &user.access.tenant;
         if let Some(extension) = &user.access.extension
             && self.ownership_history(tenant).first_visible_id(extension, user.grant_id()).is_some()
@@ -218,7 +218,7 @@ impl Engine {
         }
         let id = self.mint_id();
         user.access_change_id = Some(id);
-        self.occupy_extension(user);
+        self.reset_extension_for_user(user);
         // Revoke the invitation, because the supervisor or client administrator who issued its link may still have it.
         if old.access.agent.is_some() || old.access.client.is_some() && old.access.client != user.access.client {
             user.invitation = None;

@@ -46,7 +46,7 @@ impl Engine {
             let event = StatsEvent::Outbound {
                 connected: cdr.first_answered_at().is_some()
                     || (call.is_unattended() && cdr.disposition == Disposition::Answered),
-                talk_ms: cdr.transferred_talks().next().map_or(cdr.talk_ms, |period| period.talk_ms),
+                talk_ms: cdr.transferred_periods().next().map_or(cdr.talk_ms, |period| period.talk_ms),
             };
             if let Some(agent) = &call.placed_by {
                 self.count_agent(&(call.tenant.clone(), agent.clone()), event);
@@ -67,7 +67,7 @@ impl Engine {
         }
     }
 
-    /// The agent of a call that passed no queue: the one who placed it, else the one who answered it.
+    /// The agent of a call that was never queued: the one who placed it, else the one who answered it.
     fn direct_agent(&self, call: &CallRow) -> Option<AgentId> {
         let site = self.site(&call.tenant)?;
         if call.task.is_none() && FeatureCode::for_site(site, self.without_agent_number(&call.to)).is_some() {

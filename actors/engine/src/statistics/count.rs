@@ -96,14 +96,14 @@ impl Engine {
     }
 
     /// A queue's wait estimator, created if missing.
-    fn estimator_row(&mut self, queue: &TenantKey<Subject>) -> &mut WaitEstimator {
+    fn wait_estimator_mut(&mut self, queue: &TenantKey<Subject>) -> &mut WaitEstimator {
         self.stats_row_mut(queue).wait_estimator.get_or_insert_default()
     }
 
     /// Counts an event for a queue at the current time.
     pub(crate) fn count_queue(&mut self, tenant: &TenantId, queue: &QueueName, event: StatsEvent) {
         let subject = (tenant.clone(), Subject::Queue(queue.clone()));
-        self.estimator_row(&subject).record(event);
+        self.wait_estimator_mut(&subject).record(event);
         self.count(subject, self.state.meta.now, event);
     }
 
@@ -163,7 +163,7 @@ impl Engine {
         };
         if matches!(event, StatsEvent::Abandoned { .. } | StatsEvent::Overflowed) {
             let subject = (key.0.clone(), Subject::Queue(key.1.clone()));
-            self.estimator_row(&subject).record_abandon(wait_ms);
+            self.wait_estimator_mut(&subject).record_abandon(wait_ms);
         }
         self.count_queue(&key.0, &key.1, event);
         event
@@ -357,9 +357,9 @@ impl Engine {
         if is_live {
             return self.attach_stats_event(call, queue, Some(&key.1), event);
         }
-        let wrapped =
+        let wrap_up =
             CountedEvent { at: self.state.meta.now, queue: queue.cloned(), agent: Some(key.1.clone()), event };
-        self.state.batch.finished_wrap_ups.push((call, wrapped));
+        self.state.batch.finished_wrap_ups.push((call, wrap_up));
     }
 
     /// Counts the post-call survey result of an ended call. Returns the event to attach to the call.

@@ -45,12 +45,12 @@ impl Engine {
 
     /// Adds the wrap-ups that ended in this command to the CDRs of their calls.
     pub(crate) fn complete_wrap_ups(&mut self, rows: &mut dyn Rows) {
-        for (id, wrapped) in std::mem::take(&mut self.state.batch.finished_wrap_ups) {
+        for (id, wrap_up) in std::mem::take(&mut self.state.batch.finished_wrap_ups) {
             let mut new_cdrs = self.state.batch.cdrs.iter_mut();
             if let Some(cdr) = new_cdrs.find(|cdr| cdr.call == id) {
-                cdr.counted.push(wrapped.clone());
+                cdr.counted.push(wrap_up.clone());
                 let cdr = cdr.clone();
-                self.count_for_client(&cdr, &wrapped);
+                self.count_for_client(&cdr, &wrap_up);
                 continue;
             }
             let record = read_cdr(rows, id);
@@ -58,8 +58,8 @@ impl Engine {
             let Some(mut cdr) = record.filter(has_capacity) else {
                 continue;
             };
-            self.count_for_client(&cdr, &wrapped);
-            cdr.counted.push(wrapped);
+            self.count_for_client(&cdr, &wrap_up);
+            cdr.counted.push(wrap_up);
             self.rewrite_cdr(rows, &cdr);
         }
     }

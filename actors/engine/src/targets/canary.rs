@@ -72,7 +72,7 @@ impl Engine {
             let earlier = call.canaries.iter().find(|mark| mark.name == row.name);
             let is_candidate = match earlier {
                 Some(mark) => mark.is_candidate,
-                None => row.takes_next(spec, lookup_number(self.served_party(call)).as_deref()),
+                None => row.next_is_candidate(spec, lookup_number(self.served_party(call)).as_deref()),
             };
             Some(CanaryChoice {
                 baseline: spec.baseline.clone(),

@@ -43,7 +43,7 @@ impl Engine {
         let fields = [("agent", Value::from(agent.as_str())), ("scenario", scenario.as_str().into())];
         let training = Training { scenario, agent, queues: spec.queues.clone() };
         let request = Dial::new(extension, TRAINING.to_owned());
-        let (call, leg) = self.originate(rows, tenant, &request, self.pick_anchor(), Some(training))?;
+        let (call, leg) = self.originate(rows, tenant, &request, self.pick_source_address(), Some(training))?;
         self.event("training.started", call, fields);
         Ok(Reply::Call { call, leg })
     }

@@ -54,10 +54,10 @@ impl Engine {
         let since = health.filter(|health| health.reach == TrunkReachability::Up);
         let since = since.map_or(now, |health| health.since);
         let failed_at = health.map_or(now, |health| health.failed_at);
-        let fresh =
+        let healthy =
             Destination { reach: TrunkReachability::Up, since, status: 200, failures: 0, failed_at, checked: by_probe };
         let row = self.trunk_row_mut(trunk);
-        row.destinations.insert(destination.to_owned(), fresh);
+        row.destinations.insert(destination.to_owned(), healthy);
         if was_down {
             if by_probe {
                 self.expedite_probe(trunk);

@@ -25,10 +25,10 @@ impl Engine {
         }
         let now = self.state.meta.now;
         let row = self.trunk_row_mut(&key);
-        let before = row.registration.take();
-        let changed = before.as_ref().is_none_or(|old| old.is_up != report.is_up);
-        let since = before.as_ref().filter(|_| !changed).map(|old| old.since);
-        let failing = before.as_ref().and_then(|old| old.failing_since);
+        let previous = row.registration.take();
+        let changed = previous.as_ref().is_none_or(|old| old.is_up != report.is_up);
+        let since = previous.as_ref().filter(|_| !changed).map(|old| old.since);
+        let failing = previous.as_ref().and_then(|old| old.failing_since);
         let response = truncate_carrier_text(report.response);
         let mut route = report.route;
         route.truncate(limits::CARRIER_ROUTES);
@@ -38,7 +38,7 @@ impl Engine {
             since: since.unwrap_or(now),
             failing_since: report.is_failing.then(|| failing.unwrap_or(now)),
             answer: response.clone(),
-            realm: report.realm.map(truncate_carrier_text).or(before.and_then(|old| old.realm)),
+            realm: report.realm.map(truncate_carrier_text).or(previous.and_then(|old| old.realm)),
             route: if routes_fit { route } else { Vec::new() },
             server: report.server,
         });
@@ -57,9 +57,9 @@ impl Engine {
     }
 
     /// Deletes the registrations and passwords of trunk accounts that a site change removes or replaces.
-    pub(crate) fn reconcile_trunk_accounts(&mut self, before: Option<&Site>, site: &Site, removal: RemovalMode) {
-        let before = before.into_iter().flat_map(|before| &before.trunks);
-        for (name, old) in before {
+    pub(crate) fn reconcile_trunk_accounts(&mut self, old_site: Option<&Site>, site: &Site, removal: RemovalMode) {
+        let old_trunks = old_site.into_iter().flat_map(|old_site| &old_site.trunks);
+        for (name, old) in old_trunks {
             let new = site.trunks.get(name);
             let new = new.and_then(|spec| spec.account.as_ref());
             let Some(account) = &old.account else {

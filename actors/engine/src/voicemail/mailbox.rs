@@ -53,9 +53,9 @@ impl Engine {
             }
             Script::Fax(_) => None,
             Script::Menu(_) | Script::Flow(_) => {
-                let spoken = session.inputs.iter();
-                let mut spoken = spoken.filter_map(|key| key.parse::<RecordingId>().ok());
-                spoken.find(|id| self.recorded_voicemail(*id).is_some())
+                let inputs = session.inputs.iter();
+                let mut recordings = inputs.filter_map(|input| input.parse::<RecordingId>().ok());
+                recordings.find(|id| self.recorded_voicemail(*id).is_some())
             }
         };
         cdr.menus.iter().rev().find_map(in_session)
@@ -66,12 +66,12 @@ impl Engine {
     fn usage_percent(&self, key: &TenantKey<MailboxName>, predicate: impl Fn(&VoicemailRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
         let all = || self.state.messages.values().filter(|row| predicate(row));
-        let parts = [
+        let quotas = [
             (count(self.mailbox_rows(key).filter(|row| predicate(row)).count()), count(limits::MESSAGES_PER_MAILBOX)),
             (count(all().count()), count(limits::MESSAGES)),
             (all().map(VoicemailRow::quota_ms).sum(), limits::MESSAGES_TOTAL_MS),
         ];
-        let percent = parts.map(|(used, max)| used.saturating_mul(100) / max);
+        let percent = quotas.map(|(used, max)| used.saturating_mul(100) / max);
         percent.into_iter().max().unwrap_or(0)
     }
 
@@ -121,12 +121,12 @@ impl Engine {
             self.delete_voicemail(key);
             return false;
         }
-        let is_mailed = self.email_of(&(key.0.clone(), key.1.clone())).is_some();
+        let has_email = self.email_of(&(key.0.clone(), key.1.clone())).is_some();
         let Some(row) = self.state.messages.get_mut(key) else {
             return false;
         };
         row.ended_at = Some(now);
-        row.is_mail_due = is_mailed && !row.is_greeting && !needs_silence_check;
+        row.is_mail_due = has_email && !row.is_greeting && !needs_silence_check;
         row.awaits_silence_check = needs_silence_check;
         let row = row.clone();
         self.state.batch.recordings.push(row.recording());
@@ -165,7 +165,7 @@ impl Engine {
             ("lasts_ms", row.length_ms().into()),
         ];
         self.event("mailbox.message", &row.mailbox, fields);
-        self.offer_message(row);
+        self.offer_message_callback(row);
     }
 
     /// Deletes the greeting that a new one replaces.
@@ -182,13 +182,13 @@ impl Engine {
     pub(crate) fn delete_voicemail(&mut self, key: &VoicemailKey) {
         if let Some(row) = self.state.messages.remove(key) {
             self.state.batch.discarded_recordings.push(row.id);
-            self.withdraw_message(&row);
+            self.cancel_message_callback(&row);
         }
     }
 
     /// Offers a message in a queue's mailbox to its agents as a callback. If the caller cannot be dialled, the agent
     /// only listens to it.
-    fn offer_message(&mut self, message: &VoicemailRow) {
+    fn offer_message_callback(&mut self, message: &VoicemailRow) {
         let tenant = &message.tenant;
         let spec = self.mailbox_spec(&(tenant.clone(), message.mailbox.clone()));
         let Some(MailboxOwner::Queue(queue)) = spec.map(|spec| spec.owner.clone()) else {
@@ -198,7 +198,7 @@ impl Engine {
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
         // A callback for this message may already be in progress if it was forwarded from another queue.
         let has_callback = self.state.callbacks.contains_key(&message.call);
-        // Guests may use only half of the capacity, so that they cannot crowd out other callers.
+        // Unauthenticated callers may use only half of the capacity, so that they cannot crowd out other callers.
         let max = if message.from.is_authenticated() { limits::CALLBACKS } else { limits::CALLBACKS / 2 };
         if rule.is_none() || has_callback || self.state.callbacks.len() >= max {
             return;
@@ -235,7 +235,7 @@ impl Engine {
     }
 
     /// Cancels the callback for a removed message, unless it is in progress.
-    fn withdraw_message(&mut self, message: &VoicemailRow) {
+    fn cancel_message_callback(&mut self, message: &VoicemailRow) {
         let queue = QueueName::from(message.mailbox.as_str());
         let callback = self.callback_of_caller(&message.tenant, &queue, &message.from);
         // A caller with a withheld or unverified number has one callback per message.
@@ -251,7 +251,7 @@ impl Engine {
             // The caller may have left another message.
             let next = next.and_then(|next| self.voicemail(next).cloned());
             if let Some(next) = next {
-                self.offer_message(&next);
+                self.offer_message_callback(&next);
             }
         } else if let Some(row) = self.state.callbacks.get_mut(&id) {
             // The callback was requested independently of this message.
@@ -337,16 +337,16 @@ impl Engine {
                 }
                 let row = self.state.messages.get(key);
                 let has_capacity = row.is_none_or(|row| self.has_mailbox_capacity(&mailbox, &row.from));
-                let would_be_hidden = self.first_own_voicemail(&mailbox).is_some_and(|first| key.2.0 < first);
+                let would_be_hidden = self.first_visible_voicemail_id(&mailbox).is_some_and(|first| key.2.0 < first);
                 if mailbox.1 == key.1 || !has_capacity || would_be_hidden {
                     let reason = format!("the mailbox {} does not take it", mailbox.1);
                     return Err(Rejection::Conflict(reason));
                 }
                 let is_mail_due = self.email_of(&mailbox).is_some();
                 if let Some(row) = self.state.messages.remove(key) {
-                    self.withdraw_message(&row);
+                    self.cancel_message_callback(&row);
                     let row = VoicemailRow { mailbox: mailbox.1, played_at: None, is_mail_due, ..row };
-                    self.offer_message(&row);
+                    self.offer_message_callback(&row);
                     self.state.messages.insert(row);
                 }
             }

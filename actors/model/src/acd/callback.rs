@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use super::saved_position::redial_number;
-use super::waiting_line::WaitingLine;
+use super::waiting_line::QueuePriorityIndex;
 use crate::breaker::dial::Refunds;
 use crate::call::data::CallData;
 use crate::call::{Caller, SkippedAgent};
@@ -154,7 +154,7 @@ pub struct CallbackIndex {
     /// Queued callbacks, in arrival order.
     arrivals: BTreeMap<(TenantId, QueueName), BTreeSet<(u64, CallId)>>,
     /// Queued callbacks, in service order.
-    lines: BTreeMap<(TenantId, QueueName), WaitingLine>,
+    priority_indexes: BTreeMap<(TenantId, QueueName), QueuePriorityIndex>,
     owners: BTreeMap<CallbackOwnerKey, CallId>,
 }
 
@@ -173,7 +173,7 @@ impl CallbackIndex {
             return self.dequeue(row);
         }
         let queue = (row.tenant.clone(), row.queue.clone());
-        let line = self.lines.entry(queue.clone()).or_default();
+        let line = self.priority_indexes.entry(queue.clone()).or_default();
         line.insert(row.priority, row.since, row.order);
         let arrivals = self.arrivals.entry(queue).or_default();
         arrivals.insert((row.order, row.id));
@@ -189,7 +189,7 @@ impl CallbackIndex {
     fn dequeue(&mut self, row: &CallbackRow) {
         let queue = (row.tenant.clone(), row.queue.clone());
         remove_member(&mut self.arrivals, &queue, &(row.order, row.id));
-        shrink(&mut self.lines, &queue, |line| {
+        shrink(&mut self.priority_indexes, &queue, |line| {
             line.remove(row.priority, row.since, row.order);
             line.is_empty()
         });
@@ -206,7 +206,7 @@ impl CallbackIndex {
     }
 
     /// A queue's non-dormant callbacks, in service order.
-    pub fn waiting_line(&self, queue: &(TenantId, QueueName)) -> Option<&WaitingLine> {
-        self.lines.get(queue)
+    pub fn waiting_line(&self, queue: &(TenantId, QueueName)) -> Option<&QueuePriorityIndex> {
+        self.priority_indexes.get(queue)
     }
 }

@@ -18,9 +18,9 @@ use crate::time::TimeMs;
 type ArrivalKey = (TimeMs, u64);
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct WaitingLine(BTreeMap<i64, BTreeSet<ArrivalKey>>);
+pub struct QueuePriorityIndex(BTreeMap<i64, BTreeSet<ArrivalKey>>);
 
-impl WaitingLine {
+impl QueuePriorityIndex {
     pub fn insert(&mut self, priority: i64, since: TimeMs, order: u64) {
         self.0.entry(priority).or_default().insert((since, order));
     }
@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn positions_match_service_order() {
         for slope in [0, 1, 3, 10] {
-            let mut line = WaitingLine::default();
+            let mut line = QueuePriorityIndex::default();
             let mut callers = Vec::new();
             for order in 0..120_u64 {
                 // A few distinct priorities, and many equal timestamps.

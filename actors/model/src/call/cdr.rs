@@ -366,7 +366,7 @@ impl CdrRow {
     }
 
     /// The connections that ended in a transfer.
-    pub fn transferred_talks(&self) -> impl Iterator<Item = &HandlingPeriod> {
+    pub fn transferred_periods(&self) -> impl Iterator<Item = &HandlingPeriod> {
         self.transfers.iter().filter_map(|transfer| transfer.period.as_ref())
     }
 
@@ -400,7 +400,7 @@ impl CdrRow {
     }
 
     pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
-        let periods = || self.transferred_talks().filter(|period| period.answered_at.is_some());
+        let periods = || self.transferred_periods().filter(|period| period.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
         let agent = self.agent.as_ref().filter(|_| is_answered);
         let agent = agent.or_else(|| periods().filter_map(|period| period.agent.as_ref()).last());
@@ -426,12 +426,12 @@ impl CdrRow {
 
     /// When the call was first answered, before any transfer.
     pub fn first_answered_at(&self) -> Option<TimeMs> {
-        self.transferred_talks().find_map(|period| period.answered_at).or(self.answered_at)
+        self.transferred_periods().find_map(|period| period.answered_at).or(self.answered_at)
     }
 
     /// The caller's wait before the first answer in a queue, or before the end.
     pub fn first_wait(&self) -> Option<QueueWait<'_>> {
-        let before_transfer = self.transferred_talks().find_map(|period| {
+        let before_transfer = self.transferred_periods().find_map(|period| {
             Some(QueueWait {
                 queue: period.queue.as_ref()?,
                 since: period.queued_at?,
@@ -451,7 +451,7 @@ impl CdrRow {
 
     /// The wait in all queues together, including those left by overflow, ms.
     pub fn total_wait_ms(&self) -> u64 {
-        let earlier = self.transferred_talks().filter(|period| period.queued_at != self.queued_at);
+        let earlier = self.transferred_periods().filter(|period| period.queued_at != self.queued_at);
         let earlier = earlier.filter_map(|period| Some(period.answered_at?.since(period.queued_at?)));
         // The last queue may be among the exits too.
         let exits = self.exits.iter().filter(|exit| Some(exit.at.before(exit.waited_ms)) != self.queued_at);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
 use crate::acd::dispatch::Dispatch;
-use crate::acd::waiting_line::WaitingLine;
+use crate::acd::waiting_line::QueuePriorityIndex;
 use crate::collections::{remove_member, shrink};
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::time::TimeMs;
@@ -13,7 +13,7 @@ use crate::time::TimeMs;
 pub struct ConversationIndex {
     /// The ACD pools of each channel in use.
     pub pools: BTreeMap<Medium, Dispatch>,
-    pub lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
+    pub priority_indexes: BTreeMap<((TenantId, QueueName), Medium), QueuePriorityIndex>,
     /// Waiting chats by queue entry time. `lines` orders them by seniority instead, which survives a requeue.
     pub chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
     /// Deferred conversations, grouped by tenant, account and queue, which determine when they are released.
@@ -32,7 +32,8 @@ impl ConversationIndex {
         }
         *self.counts_for(row).entry((row.tenant.clone(), row.account.clone())).or_default() += 1;
         if let Some(entry) = row.queue_entry().filter(|_| row.counts_as_queued()) {
-            let line = self.lines.entry(((row.tenant.clone(), row.queue.clone()), row.medium())).or_default();
+            let line =
+                self.priority_indexes.entry(((row.tenant.clone(), row.queue.clone()), row.medium())).or_default();
             line.insert(entry.priority, entry.since, entry.order);
             if row.medium() == Medium::Chat {
                 self.chat_entries
@@ -60,7 +61,7 @@ impl ConversationIndex {
         if let Some(entry) = row.queue_entry().filter(|_| row.counts_as_queued()) {
             let queue = (row.tenant.clone(), row.queue.clone());
             remove_member(&mut self.chat_entries, &queue, &(entry.entered_at, row.id));
-            shrink(&mut self.lines, &(queue, row.medium()), |line| {
+            shrink(&mut self.priority_indexes, &(queue, row.medium()), |line| {
                 line.remove(entry.priority, entry.since, entry.order);
                 line.is_empty()
             });

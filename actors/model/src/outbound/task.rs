@@ -365,7 +365,7 @@ pub fn tasks_by_index(
 
 impl Task {
     /// Updates an attempt's result, and whether the person counts as reached, after a change of the call's outcome.
-    pub fn apply_machine_mark(&mut self, cdr: &CdrRow) -> Option<()> {
+    pub fn apply_amd_disposition(&mut self, cdr: &CdrRow) -> Option<()> {
         let result = cdr.first_answered_at().and(cdr.dial_result())?;
         self.attempt_mut(cdr.call).filter(|attempt| attempt.dial_result() != Some(result))?.result = Some(result);
         self.is_reached = !self.response.answers.is_empty()

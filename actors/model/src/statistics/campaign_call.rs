@@ -64,7 +64,7 @@ impl CdrRow {
         self.counted.iter().filter_map(move |counted| {
             let agent = counted.agent.as_ref()?;
             let is_assigned =
-                self.agent == counted.agent || self.transferred_talks().any(|period| period.agent == counted.agent);
+                self.agent == counted.agent || self.transferred_periods().any(|period| period.agent == counted.agent);
             let ms = match counted.event {
                 StatsEvent::TalkTime { talk_ms, hold_ms } if is_assigned => talk_ms.saturating_add(hold_ms),
                 StatsEvent::WrapUpTime(ms) | StatsEvent::OutboundWrapUpTime(ms) => ms,

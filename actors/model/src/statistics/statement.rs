@@ -228,7 +228,7 @@ pub struct StatementEntry {
 impl StatementEntry {
     /// Classifies a CDR under the terms in effect for it.
     pub fn from_cdr(row: &CdrRow, terms: &BillingTerms) -> Self {
-        let mut segments = row.transferred_talks();
+        let mut segments = row.transferred_periods();
         let mut entry = Self {
             is_contact: !is_campaign_machine(row)
                 && (row.answered_at.is_some() || segments.any(|segment| segment.answered_at.is_some())),

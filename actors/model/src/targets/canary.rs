@@ -71,7 +71,7 @@ impl CanaryRow {
     }
 
     /// True if the next call goes to the candidate.
-    pub fn takes_next(&self, spec: &CanarySpec, caller: Option<&str>) -> bool {
+    pub fn next_is_candidate(&self, spec: &CanarySpec, caller: Option<&str>) -> bool {
         let bucket = match caller.filter(|_| spec.is_sticky) {
             Some(caller) => hash_u64(format!("{}\n{caller}", self.name).as_bytes()),
             // Spaces the candidate's calls evenly, so that any 100 consecutive calls contain exactly `percent` of them.

@@ -75,31 +75,34 @@ impl State {
     /// Picks the service address, and the node that holds it, from which to originate a call; `None` if no node can
     /// dial now. The log index is hashed, so that the choice stays uniform even if calls arrive at regular log
     /// intervals.
-    pub fn pick_anchor(&self) -> Option<Anchor> {
-        self.pick_anchor_where(|_| true)
+    pub fn pick_source_address(&self) -> Option<Anchor> {
+        self.pick_source_address_where(|_| true)
     }
 
-    /// Like `pick_anchor`, among the nodes that `admits` accepts.
-    pub(crate) fn pick_anchor_where(&self, admits: impl Fn(strowger_model::ids::NodeId) -> bool) -> Option<Anchor> {
-        let held = self.outbound_anchors().into_iter();
-        let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
-        let mut held: Vec<Anchor> = held.collect();
+    /// Like `pick_source_address`, among the nodes that `predicate` accepts.
+    pub(crate) fn pick_source_address_where(
+        &self,
+        predicate: impl Fn(strowger_model::ids::NodeId) -> bool,
+    ) -> Option<Anchor> {
+        let candidates = self.outbound_source_addresses().into_iter();
+        let candidates = candidates.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
+        let mut candidates: Vec<Anchor> = candidates.collect();
         let is_draining = |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
-        if !held.iter().all(is_draining) {
+        if !candidates.iter().all(is_draining) {
             // A draining node originates no calls, unless there is no other.
-            held.retain(|anchor| !is_draining(anchor));
+            candidates.retain(|anchor| !is_draining(anchor));
         }
-        held.retain(|(.., node)| admits(*node));
+        candidates.retain(|(.., node)| predicate(*node));
         // Avoid addresses that are due to fail back. A call that is still dialling cannot move, so a steady stream of
         // them would delay the failback indefinitely.
-        let is_due = |(address, ..): &Anchor| self.meta.failbacks.is_due(*address, self.meta.now);
-        if held.iter().all(is_due) {
-            held.truncate(1);
+        let is_failback_due = |(address, ..): &Anchor| self.meta.failbacks.is_due(*address, self.meta.now);
+        if candidates.iter().all(is_failback_due) {
+            candidates.truncate(1);
         } else {
-            held.retain(|anchor| !is_due(anchor));
+            candidates.retain(|anchor| !is_failback_due(anchor));
         }
-        let draw = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
-        held.get(draw.checked_rem(held.len())?).copied()
+        let hash = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
+        candidates.get(hash.checked_rem(candidates.len())?).copied()
     }
 
     /// The routable number that an internal phone dials to reach this external caller: as received, in national format,
@@ -156,8 +159,8 @@ fn is_routable_as_received(site: &Site, from: &Caller) -> bool {
 
 /// The caller's number in national and international dialling format.
 fn dial_formats(numbering: &Numbering, from: &Caller) -> Vec<String> {
-    let complete = from.e164.map(|number| number.to_string());
-    let digits = complete.as_deref().and_then(|number| number.strip_prefix('+'));
+    let e164 = from.e164.map(|number| number.to_string());
+    let digits = e164.as_deref().and_then(|number| number.strip_prefix('+'));
     let country = Some(&numbering.country).filter(|country| !country.is_empty());
     let international = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
     let national = digits.zip(country);

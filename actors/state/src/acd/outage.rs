@@ -29,12 +29,12 @@ impl State {
             return None;
         }
         // Direct lines, fax machines and internal groups get a notice only if it names their number.
-        let (queue, is_service) = match &site.numbers.get(to)?.target {
+        let (queue, is_service_number) = match &site.numbers.get(to)?.target {
             Target::Queue(queue) => (Some(queue), true),
             Target::Script(_) | Target::Group(_) => (None, from.extension.is_none()),
             Target::Extension(_) | Target::External(_) => (None, false),
         };
-        let row = self.matching_outage(site, (from, to), (queue, is_service), at)?;
+        let row = self.matching_outage(site, (from, to), (queue, is_service_number), at)?;
         Some((row, queue.cloned()))
     }
 
@@ -43,7 +43,7 @@ impl State {
         &self,
         site: &Site,
         (from, to): (&Caller, &str),
-        (queue, is_service): (Option<&QueueName>, bool),
+        (queue, is_service_number): (Option<&QueueName>, bool),
         at: TimeMs,
     ) -> Option<&OutageRow> {
         if self.outages.is_empty() || emergency_service(site, to).is_some() {
@@ -54,7 +54,7 @@ impl State {
             row.tenant == site.tenant
                 && at < row.until
                 && (row.queues.is_empty() || queue.is_some_and(|queue| row.queues.contains(queue)))
-                && (row.numbers.is_empty() && is_service || row.numbers.contains(to))
+                && (row.numbers.is_empty() && is_service_number || row.numbers.contains(to))
                 && (row.callers.is_empty() || patterns.iter().any(|pattern| row.callers.contains(pattern)))
         });
         matching.max_by_key(|row| {

@@ -56,8 +56,8 @@ impl State {
         for entry in self.waiting_calls(&key).filter_map(|other| other.queue_entry.as_ref()) {
             since = since.min(entry.since);
             // Equal priorities are served in arrival order, so overtaking an earlier call takes one more point.
-            let lead = i64::from(!entry.is_failover_requeue && entry.order < id.0);
-            priority = priority.max(entry.priority.saturating_add(lead));
+            let tie_break = i64::from(!entry.is_failover_requeue && entry.order < id.0);
+            priority = priority.max(entry.priority.saturating_add(tie_break));
         }
         Some((id.0, since, priority))
     }

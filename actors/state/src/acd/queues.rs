@@ -5,7 +5,7 @@ use strowger_model::acd::assignment::{AgentRank, PriorityFactors, random_start};
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::acd::dispatch::{AgentPool, AgentSearch, Dispatch, RoutingRequest};
 use strowger_model::acd::skill::SkillRule;
-use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::acd::waiting_line::QueuePriorityIndex;
 use strowger_model::call::{CallRow, QueueEntry, SkippedAgent};
 use strowger_model::ids::{AgentId, CallId, InteractionId, QueueName, TenantKey};
 use strowger_model::site::{QueueSpec, Strategy};
@@ -18,11 +18,13 @@ impl State {
         let queue_entry = call.queue_entry.as_ref().filter(|_| call.is_waiting())?;
         let queue = (call.tenant.clone(), queue_entry.queue.clone());
         let factors = priority_factors(queue_entry, self.queue_spec(&queue)?);
-        let ahead = |line: &WaitingLine| line.count_ahead(queue_entry.priority, &factors, self.meta.now);
-        let callers = ahead(self.lines.get(&queue)?);
+        let ahead = |priority_index: &QueuePriorityIndex| {
+            priority_index.count_ahead(queue_entry.priority, &factors, self.meta.now)
+        };
+        let callers = ahead(self.priority_indexes.get(&queue)?);
         // Callbacks do not count outside their hours.
-        let line = self.callback_index.waiting_line(&queue);
-        let callbacks = line.filter(|_| self.is_callback_window_open(&queue)).map_or(0, ahead);
+        let priority_index = self.callback_index.waiting_line(&queue);
+        let callbacks = priority_index.filter(|_| self.is_callback_window_open(&queue)).map_or(0, ahead);
         u64::try_from(callers + callbacks).ok().map(|count| count + 1)
     }
 

@@ -25,12 +25,12 @@ pub struct PresentedParty {
 
 /// Name prefix for an unanswered transfer or parked call that recalls to its originator.
 const RECALL_PREFIX: &str = "Back: ";
-/// Used for country code 86.
+/// The recall prefix in Chinese, for country code 86.
 const RECALL_PREFIX_ZH: &str = "退回：";
 
 /// Name prefix while a supervisor is monitoring.
 const MONITORED_PREFIX: &str = "Monitored: ";
-/// Used for country code 86.
+/// The monitoring prefix in Chinese, for country code 86.
 const MONITORED_PREFIX_ZH: &str = "监听中：";
 
 impl State {
@@ -110,26 +110,26 @@ impl State {
         };
         let client = self.client_prefix(call, &leg.role);
         let has_prefix = current.is_some_and(|current| current.prefix != client);
-        let is_needed = has_prefix || !monitored_prefix.is_empty();
+        let must_update = has_prefix || !monitored_prefix.is_empty();
         let is_internal = match leg.transport_role() {
             LegRole::Caller => call.from.extension.is_some(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             LegRole::Trunk(..) => false,
         };
-        let is_unambiguous = is_needed || !call.is_multiparty();
+        let is_unambiguous = must_update || !call.is_multiparty();
         let other = call.peers(leg.id).next().filter(|_| is_unambiguous);
         let other = other.or_else(|| call.consult_peer(leg.id));
         let other = other.or_else(|| ringing_callee(call, leg));
         let is_other_party =
             |candidate: &&LegRow| candidate.is_live() && !candidate.is_monitor() && candidate.id != leg.id;
-        let other = other.or_else(|| call.legs.iter().find(is_other_party).filter(|_| is_needed));
+        let other = other.or_else(|| call.legs.iter().find(is_other_party).filter(|_| must_update));
         let other = other.filter(|_| is_internal)?;
         let party = self.presented_party_at(call, other);
         let customer = customer_of_party(call, &party);
         // Keep an external number as dialled, because phones store it for redial.
         let is_external = matches!(other.role, LegRole::Trunk(..));
         let is_dialled = is_external && call.transfers.is_empty() && call.is_served_leg(leg);
-        if is_dialled && customer.is_none() && !is_needed {
+        if is_dialled && customer.is_none() && !must_update {
             return None;
         }
         let number = if is_dialled { &call.to } else { &party.number };
@@ -158,7 +158,7 @@ impl State {
 
     /// The party on whose behalf phones are ringing, as presented to those phones.
     pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
-        // A consulted party sees the one who is consulting.
+        // A consulted party sees the consulting party.
         let consulting = call.consulting_leg().and_then(|leg| call.leg(leg));
         let first = consulting.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
         first.map_or_else(|| call.from.clone(), |leg| self.presented_party_at(call, leg))
@@ -237,13 +237,13 @@ impl State {
             None => number.clone(),
         };
         // A campaign's callee cannot call a bare extension back.
-        let is_bare = call.from.extension.is_some() && default_number == call.from.number;
+        let is_bare_extension = call.from.extension.is_some() && default_number == call.from.number;
         let callback = campaign
-            .filter(|_| is_bare && self.has_level(3))
+            .filter(|_| is_bare_extension && self.has_level(3))
             .and_then(|spec| site?.campaign_callback_number(spec).cloned());
-        let chosen = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
+        let per_call_number = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
         PresentedCallerId {
-            number: chosen.or(configured).or(callback).unwrap_or(default_number),
+            number: per_call_number.or(configured).or(callback).unwrap_or(default_number),
             // Names are never sent to a trunk.
             display: String::new(),
             hidden,

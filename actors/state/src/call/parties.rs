@@ -25,12 +25,12 @@ impl State {
             LegRole::Trunk(trunk, number) => {
                 // A campaign dials national numbers without their country code.
                 let is_callee = call.from.extension.is_none() && call.is_caller_leg(leg);
-                let listed = call.task.as_ref().filter(|_| is_callee).map(|task| task.number);
+                let task_number = call.task.as_ref().filter(|_| is_callee).map(|task| task.number);
                 let party = via_trunk(number, trunk.clone());
                 Caller {
                     e164: party
                         .e164
-                        .or(listed)
+                        .or(task_number)
                         .or_else(|| call.customer_first.as_ref()?.number.filter(|_| call.is_customer_leg(leg))),
                     ..party
                 }

@@ -58,7 +58,7 @@ impl State {
         let row = row.filter(|agent| agent.activity != AgentActivity::Talking(id));
         let last = row.and_then(|agent| agent.desktop.last.as_ref());
         if let Some(last) = last.filter(|last| last.call == id) {
-            return self.last_client(tenant, last);
+            return self.last_call_client(tenant, last);
         }
         if let Some(call) = self.calls.get(&id) {
             // An agent can still be on the call after transferring it to another queue, so use the queue that the agent
@@ -109,7 +109,7 @@ impl State {
         self.queue_client(&call.tenant, queue).or_else(|| call.client.clone()).or_else(|| self.outbound_client(call))
     }
 
-    pub fn last_client(&self, tenant: &TenantId, last: &LastCall) -> Option<ClientName> {
+    pub fn last_call_client(&self, tenant: &TenantId, last: &LastCall) -> Option<ClientName> {
         last.client.clone().or_else(|| self.queue_client(tenant, last.queue.as_ref()))
     }
 

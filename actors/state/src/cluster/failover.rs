@@ -29,7 +29,7 @@ impl State {
         let addresses = self.addresses_without(node);
         let anchor = |call: &CallRow| {
             if self.changes_address_on_failover(call) {
-                return self.anchor_elsewhere(call.id, node);
+                return self.address_on_other_node(call.id, node);
             }
             let row = addresses.get(&call.address)?;
             Some((row.address, row.epoch, row.holder?))
@@ -85,33 +85,33 @@ impl State {
 
     /// An address held by another node that is up and not draining. The choice is stable for each call, and spreads
     /// calls evenly.
-    pub fn anchor_elsewhere(&self, id: CallId, owner: NodeId) -> Option<Anchor> {
+    pub fn address_on_other_node(&self, id: CallId, owner: NodeId) -> Option<Anchor> {
         let other = |holder: &NodeId| self.nodes.get(holder).filter(|_| *holder != owner);
-        let held = self.addresses.values().filter(|row| row.follows.is_none());
-        let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
+        let candidates = self.addresses.values().filter(|row| row.follows.is_none());
+        let candidates = candidates.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let up = |(.., holder): &Anchor| other(holder).is_some_and(|node| node.up);
-        let mut held: Vec<Anchor> = held.filter(up).collect();
-        let is_staying = |(.., holder): &Anchor| other(holder).is_some_and(|node| !node.is_leaving());
+        let mut candidates: Vec<Anchor> = candidates.filter(up).collect();
+        let is_not_draining = |(.., holder): &Anchor| other(holder).is_some_and(|node| !node.is_leaving());
         // If the owner is dead, a draining node is better than none.
         let is_owner_down = !self.nodes.get(&owner).is_some_and(|node| node.up);
-        if !is_owner_down || held.iter().any(is_staying) {
-            held.retain(is_staying);
+        if !is_owner_down || candidates.iter().any(is_not_draining) {
+            candidates.retain(is_not_draining);
         }
         // Prefer another zone, since the other nodes in a failed node's zone may be down too.
         let is_draining = !is_owner_down && self.nodes.get(&owner).is_some_and(|node| node.is_leaving());
         let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, owner);
-        if !is_draining && held.iter().any(is_remote) {
-            held.retain(is_remote);
+        if !is_draining && candidates.iter().any(is_remote) {
+            candidates.retain(is_remote);
         }
         if self.has_several_networks() {
-            let complete = self.outbound_anchors();
-            let is_complete = |anchor: &Anchor| complete.iter().any(|row| row.address == anchor.0);
-            if held.iter().any(is_complete) {
-                held.retain(is_complete);
+            let source_addresses = self.outbound_source_addresses();
+            let is_source_address = |anchor: &Anchor| source_addresses.iter().any(|row| row.address == anchor.0);
+            if candidates.iter().any(is_source_address) {
+                candidates.retain(is_source_address);
             }
         }
         let slot = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
-        held.get(slot.checked_rem(held.len())?).copied()
+        candidates.get(slot.checked_rem(candidates.len())?).copied()
     }
 
     /// The node that hangs up an orphaned leg, and the address it sends from.
@@ -123,7 +123,7 @@ impl State {
         let holder = self.holder(row.address);
         let holder = holder.map(|holder| (holder, row.address));
         holder.or_else(|| {
-            let (address, _, holder) = self.anchor_elsewhere(row.call, NodeId::default())?;
+            let (address, _, holder) = self.address_on_other_node(row.call, NodeId::default())?;
             Some((holder, address))
         })
     }

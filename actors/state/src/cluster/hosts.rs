@@ -99,8 +99,8 @@ impl State {
     pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
         let is_floating =
             |site: &Site| site.failover == FailoverMode::Address && site.service_addresses.contains(&address);
-        let taken = !self.is_host_local(address) && self.sites.values().any(|row| is_floating(&row.site));
-        taken.then(|| {
+        let is_conflict = !self.is_host_local(address) && self.sites.values().any(|row| is_floating(&row.site));
+        is_conflict.then(|| {
             format!(
                 "{address} is a service address of the exchange and cannot be a node's own; \
                  give the node another address, or take this one out of the site"

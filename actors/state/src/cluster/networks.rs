@@ -83,7 +83,7 @@ impl State {
 
     /// The addresses to use for outbound calls and trunk registrations: among those that a node holds, the lead
     /// addresses of the groups that span the most networks.
-    pub(crate) fn outbound_anchors(&self) -> Vec<&AddressRow> {
+    pub(crate) fn outbound_source_addresses(&self) -> Vec<&AddressRow> {
         let rank = |row: &AddressRow| {
             let networks: BTreeSet<u32> = self.group_members(row.address).map(AddressRow::network).collect();
             (networks.len(), row.lead() == row.address)

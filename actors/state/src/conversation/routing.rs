@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::assignment::AgentRankFactors;
 use strowger_model::acd::dispatch::{AgentPool, Dispatch, PoolPresence, RoutingRequest};
-use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::acd::waiting_line::QueuePriorityIndex;
 use strowger_model::conversation::index::ConversationIndex;
 use strowger_model::conversation::{ConversationPhase, ConversationRow, Medium};
 use strowger_model::ids::{AccountId, AgentId, QueueName, TenantId, TenantKey};
@@ -52,15 +52,15 @@ impl State {
 
     /// A queue's waiting and offered conversations of one channel.
     pub fn conversations_waiting(&self, queue: &TenantKey<QueueName>, medium: Medium) -> usize {
-        self.conversation_index.lines.get(&(queue.clone(), medium)).map_or(0, WaitingLine::len)
+        self.conversation_index.priority_indexes.get(&(queue.clone(), medium)).map_or(0, QueuePriorityIndex::len)
     }
 
     /// A conversation's 1-based position in its queue and channel.
     pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
         let (queue_entry, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
         let factors = priority_factors(queue_entry, self.queue_spec(&queue)?);
-        let line = self.conversation_index.lines.get(&(queue, row.medium()))?;
-        u64::try_from(line.count_ahead(queue_entry.priority, &factors, self.meta.now) + 1).ok()
+        let priority_index = self.conversation_index.priority_indexes.get(&(queue, row.medium()))?;
+        u64::try_from(priority_index.count_ahead(queue_entry.priority, &factors, self.meta.now) + 1).ok()
     }
 
     /// A conversation's wait reason, as the API names it.
@@ -157,9 +157,10 @@ impl State {
     /// Checks that conversations and their agents refer to each other, and that a restart would derive the same
     /// indexes.
     pub(crate) fn check_conversations(&self, violations: &mut Vec<String>) {
-        let held: BTreeSet<_> = self.conversations.values().filter_map(|row| Some((row.assignee()?, row.id))).collect();
+        let assigned: BTreeSet<_> =
+            self.conversations.values().filter_map(|row| Some((row.assignee()?, row.id))).collect();
         let slots = self.agents.values().flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
-        if held != slots.collect::<BTreeSet<_>>() {
+        if assigned != slots.collect::<BTreeSet<_>>() {
             violations.push("the inboxes of agents differ from the conversations".to_owned());
         }
         if self.conversation_index != self.derived_conversation_index() {

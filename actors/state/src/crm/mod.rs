@@ -86,7 +86,7 @@ impl State {
 }
 
 /// The reason on a DNC entry that comes from a customer's do-not-call field.
-pub const FLAGGED: &str = "customer is marked do-not-call";
+pub const CUSTOMER_DNC_REASON: &str = "customer is marked do-not-call";
 
 /// A response to an offer, to be recorded on the customer.
 #[derive(Debug)]
@@ -103,7 +103,7 @@ pub struct DirtyCustomers {
     pub customers: BTreeMap<TenantKey<CustomerId>, Vec<OfferResponse>>,
     /// The changes to each client's counts.
     pub counts: BTreeMap<(TenantId, Option<ClientName>), ProfileCounts>,
-    /// They were changed by an import, which emits one event rather than one per customer.
+    /// The customers were changed by an import, which emits one event rather than one per customer.
     pub by_import: bool,
     /// Callback calls that have started.
     pub called_back: Vec<CallId>,

@@ -98,15 +98,15 @@ fn without_addresses(value: &[u8], addresses: &[String]) -> Option<Vec<u8>> {
         if ["Agent", "Note"].contains(&field) {
             return None;
         }
-        let (mut redacted, mut done) = (String::new(), 0);
+        let (mut redacted, mut copied_to) = (String::new(), 0);
         for span in address_spans(text) {
             let found = text.get(span.clone())?;
             if addresses.iter().any(|address| is_same_address(address, found)) {
-                redacted.extend([text.get(done..span.start)?, REDACTED]);
-                done = span.end;
+                redacted.extend([text.get(copied_to..span.start)?, REDACTED]);
+                copied_to = span.end;
             }
         }
-        let rest = text.get(done..).filter(|_| done > 0)?;
+        let rest = text.get(copied_to..).filter(|_| copied_to > 0)?;
         Some(redacted + rest)
     })
 }

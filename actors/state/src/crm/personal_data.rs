@@ -90,14 +90,14 @@ pub struct SubjectScanner<'a> {
     pub person: &'a DataSubject,
     /// The numbers that identify the person in some rows. `narrowed` selects those for one row.
     pub numbers: Vec<String>,
-    /// Likewise, the e-mail addresses.
+    /// The e-mail addresses that identify the person in some rows. `narrowed` selects those for one row.
     pub emails: Vec<String>,
     /// All of the person's numbers, including shared ones.
     all_numbers: Vec<String>,
     /// Byte patterns, at least one of which occurs in any CDR that refers to the person.
     needles: Vec<Vec<u8>>,
     /// The row is outside the request's scope, so only the customer ID is matched.
-    is_foreign: bool,
+    is_out_of_scope: bool,
 }
 
 impl<'a> SubjectScanner<'a> {
@@ -129,7 +129,7 @@ impl<'a> SubjectScanner<'a> {
             all_numbers: identifying.iter().cloned().chain(shared).collect(),
             numbers: identifying,
             emails: person.emails.iter().chain(claimed_emails).cloned().collect(),
-            is_foreign: false,
+            is_out_of_scope: false,
         }
     }
 
@@ -156,7 +156,7 @@ impl<'a> SubjectScanner<'a> {
 
     /// Removes the person's data from an idempotency row. The key and its steps are retained, so that a late retry
     /// cannot recreate the person.
-    pub(crate) fn redact_keyed_request(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
+    pub(crate) fn redact_idempotency_row(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
         let mut redacted = row.clone();
         redacted.drop_personal_payloads();
         for step in &mut redacted.steps {
@@ -179,21 +179,21 @@ impl<'a> SubjectScanner<'a> {
             return None;
         }
         let client = tables::declaration(table).client(ctx, value);
-        let is_foreign = !person.covers_client(|| client.clone())
+        let is_out_of_scope = !person.covers_client(|| client.clone())
             || person.is_unlinked() && !self.logs_unlinked_contact(ctx.rows, table, value);
         let unambiguous = |addresses: &[String]| -> Vec<String> {
             addresses
                 .iter()
-                .filter(|address| !is_foreign && !person.is_ambiguous(address, client.as_ref()))
+                .filter(|address| !is_out_of_scope && !person.is_ambiguous(address, client.as_ref()))
                 .cloned()
                 .collect()
         };
         Some(Self {
             numbers: unambiguous(&self.numbers),
             emails: unambiguous(&self.emails),
-            all_numbers: if is_foreign { Vec::new() } else { self.all_numbers.clone() },
+            all_numbers: if is_out_of_scope { Vec::new() } else { self.all_numbers.clone() },
             needles: self.needles.clone(),
-            is_foreign,
+            is_out_of_scope,
             ..*self
         })
     }
@@ -209,7 +209,8 @@ impl<'a> SubjectScanner<'a> {
                 id.bytes().all(|byte| byte.is_ascii_digit()) || id.bytes().all(|byte| byte.is_ascii_alphabetic());
             if is_ambiguous { format!("customer {id}") } else { id.to_owned() }
         });
-        let names = self.emails.iter().chain([&self.person.name]).filter(|word| !self.is_foreign && word.len() > 1);
+        let names =
+            self.emails.iter().chain([&self.person.name]).filter(|word| !self.is_out_of_scope && word.len() > 1);
         names.cloned().chain(ids).fold(self.without_numbers(text), |changed, word| {
             redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
         })
@@ -266,7 +267,7 @@ impl<'a> SubjectScanner<'a> {
 
     pub(crate) fn redact_agent(&self, row: &AgentRow) -> Option<AgentRow> {
         let (person, mut desktop) = (self.person, row.desktop.clone());
-        let is_named = |text: &str| match person.scope {
+        let mentions_subject = |text: &str| match person.scope {
             Some(_) => self.redact_mentions(text).is_some(),
             None => person.is_mentioned_in(text),
         };
@@ -279,11 +280,12 @@ impl<'a> SubjectScanner<'a> {
             (last.customer, last.task) = (None, None);
         }
         if let Some(help) = desktop.help.as_mut().filter(|help| {
-            is_named(&help.text) && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
+            mentions_subject(&help.text)
+                && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
         }) {
             help.text.clear();
         }
-        desktop.messages.retain(|memo| !is_named(&memo.text));
+        desktop.messages.retain(|message| !mentions_subject(&message.text));
         (row.tenant == *self.tenant && desktop != row.desktop).then(|| AgentRow { desktop, ..row.clone() })
     }
 
@@ -291,7 +293,7 @@ impl<'a> SubjectScanner<'a> {
         let mut erased = row.clone();
         erased
             .hits
-            .retain(|hit| self.is_foreign || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to)));
+            .retain(|hit| self.is_out_of_scope || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to)));
         (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
     }
 
@@ -313,7 +315,7 @@ impl<'a> SubjectScanner<'a> {
     /// Also redacts the person's name; `changed` is the text as redacted so far.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
         let current = changed.as_deref().unwrap_or(text);
-        redact_word(current, &self.person.name).filter(|_| !self.is_foreign).or(changed)
+        redact_word(current, &self.person.name).filter(|_| !self.is_out_of_scope).or(changed)
     }
 
     fn is_customer(&self, id: &str) -> bool {
@@ -338,26 +340,26 @@ impl<'a> SubjectScanner<'a> {
         let external_number = row.external_number().to_owned();
         let extension = Extension::from(external_number.as_str());
         let is_external = !row.is_erased && !self.site.extensions.contains_key(&extension);
-        let is_theirs = |number: &str| {
+        let is_subject_number = |number: &str| {
             let is_same = is_external && !number.is_empty() && external_number == number;
             is_same || self.matches_any_number(number)
         };
         // Billing depends on the rate, and the rate on the dialled number's prefix.
         let truncate_number = |role: &mut LegRole| {
             if let LegRole::Trunk(_, number) = role
-                && is_theirs(number)
+                && is_subject_number(number)
             {
                 *number = self.rate_prefix(number);
             }
         };
         for leg in &mut row.legs {
             let is_other_party = match &leg.role {
-                LegRole::Trunk(_, number) => !is_theirs(number),
-                LegRole::Caller => !is_theirs(&row.from),
+                LegRole::Trunk(_, number) => !is_subject_number(number),
+                LegRole::Caller => !is_subject_number(&row.from),
                 LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             };
             truncate_number(&mut leg.role);
-            if let Some(forwarded) = leg.forwarded.as_mut().filter(|forward| is_theirs(&forward.to)) {
+            if let Some(forwarded) = leg.forwarded.as_mut().filter(|forward| is_subject_number(&forward.to)) {
                 forwarded.to.clear();
             }
             if is_other_party {
@@ -381,18 +383,18 @@ impl<'a> SubjectScanner<'a> {
             truncate_number(&mut menu.party);
             menu.inputs.clear();
         }
-        for transfer in row.transfers.iter_mut().filter(|transfer| is_theirs(&transfer.to)) {
+        for transfer in row.transfers.iter_mut().filter(|transfer| is_subject_number(&transfer.to)) {
             transfer.to.clear();
         }
         let numbers = row.failed_forwards.iter_mut().map(|forward| &mut forward.to);
-        numbers.filter(|to| is_theirs(to)).for_each(String::clear);
-        if is_theirs(&row.from) {
+        numbers.filter(|to| is_subject_number(to)).for_each(String::clear);
+        if is_subject_number(&row.from) {
             row.from = match row.callback {
                 Some(_) => self.rate_prefix(&row.from),
                 None => String::new(),
             };
         }
-        if is_theirs(&row.to) {
+        if is_subject_number(&row.to) {
             row.to.clear();
         }
         if let Some(survey) = &mut row.survey {
@@ -443,12 +445,12 @@ impl<'a> SubjectScanner<'a> {
     /// customer's, it is marked as no longer undoable. The overwritten data is read from the history table, which is
     /// erased later.
     fn scan_journal_entry(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
-        let is_their_dnc =
+        let is_subject_dnc =
             matches!(&entry.change, ImportedChange::Dnc(number, _) if self.matches_any_number(&number.to_string()));
-        if is_their_dnc || self.person.is_customer(entry.change.customer()) {
+        if is_subject_dnc || self.person.is_customer(entry.change.customer()) {
             return ErasureAction::Delete;
         }
-        let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
+        let belongs_to_subject = match entry.change.replaced_content(rows, self.tenant) {
             Some(VersionContent::Customer(old)) => {
                 old.numbers.iter().any(|number| self.has_number(*number))
                     || emails(&old).iter().any(|address| self.person.emails.contains(address))
@@ -457,7 +459,7 @@ impl<'a> SubjectScanner<'a> {
             Some(VersionContent::Case(_)) | None => false,
         };
         match &mut entry.change {
-            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) if is_theirs => {
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) if belongs_to_subject => {
                 (version.replaced, entry.skip_reason) = (None, Some(UndoSkipReason::Erased));
                 ErasureAction::Redact(encode_row(&entry))
             }
@@ -520,14 +522,14 @@ impl<'a> SubjectScanner<'a> {
         if row.is_held || row.ended_at.is_none() {
             return ErasureAction::Keep;
         }
-        let is_theirs = match read_cdr(ctx.rows, row.call) {
+        let belongs_to_subject = match read_cdr(ctx.rows, row.call) {
             Some(record) => record.is_erased,
             // Its voicemail row holds the customer link, and determines ownership.
             None if row.is_message && self.person.is_unlinked() => false,
             // The CDR has expired.
             None => RECORDING.is_owned_by(self, ctx, &row),
         };
-        if is_theirs && row.tenant == *self.tenant {
+        if belongs_to_subject && row.tenant == *self.tenant {
             return ErasureAction::Delete;
         }
         rewrite_text_fields(value, |text| self.without_numbers(text)).into()

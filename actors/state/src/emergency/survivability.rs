@@ -59,9 +59,9 @@ impl State {
             Some(Target::Extension(extension)) => extension.as_str(),
             _ => to,
         };
-        let waiting = || self.recent_emergency_callers(now).filter(|row| row.tenant == site.tenant);
-        let direct = waiting().find(|row| row.extension.as_str() == dialled);
-        let last = waiting().filter(|_| !trunk.caller_id.rewrites_numbers()).max_by_key(|row| row.emergency_at);
+        let recent_callers = || self.recent_emergency_callers(now).filter(|row| row.tenant == site.tenant);
+        let direct = recent_callers().find(|row| row.extension.as_str() == dialled);
+        let last = recent_callers().filter(|_| !trunk.caller_id.rewrites_numbers()).max_by_key(|row| row.emergency_at);
         direct.or_else(|| self.emergency_caller_at(site, to, now)).or(last).map(|row| row.extension.clone())
     }
 }

@@ -50,18 +50,18 @@ impl State {
         let Some(site) = self.site(&call.tenant) else {
             return Vec::new();
         };
-        let secrets = site.desktop.secrets.iter();
-        let secrets = secrets.filter(|(_, spec)| !spec.code.is_empty());
+        let specs = site.desktop.secrets.iter();
+        let specs = specs.filter(|(_, spec)| !spec.code.is_empty());
         let active = call.secure_dtmf().filter(|dtmf| dtmf.outcome.is_none());
         let codes = |(_, spec): (&String, &SecureDtmfSpec)| spec.code.clone();
         if let Some(active) = active.filter(|_| call.secure_dtmf_requester() == Some(leg)) {
-            let current = secrets.filter(|(name, _)| **name == active.secret);
+            let current = specs.filter(|(name, _)| **name == active.secret);
             return current.map(codes).collect();
         }
-        let mut secrets = secrets.peekable();
-        if secrets.peek().is_none() || !self.can_request_secure_dtmf(call, leg) {
+        let mut specs = specs.peekable();
+        if specs.peek().is_none() || !self.can_request_secure_dtmf(call, leg) {
             return Vec::new();
         }
-        secrets.map(codes).collect()
+        specs.map(codes).collect()
     }
 }

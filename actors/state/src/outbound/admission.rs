@@ -20,8 +20,8 @@ const FAILING_BACK: &str = "the service address is failing back to its preferred
 impl State {
     /// The service address and node for a new campaign call. Campaign calls can wait, so a node with a media CPU alarm
     /// gets none.
-    pub fn campaign_anchor(&self) -> Option<Anchor> {
-        self.pick_anchor_where(|node| !self.is_media_overloaded(node))
+    pub fn campaign_source_address(&self) -> Option<Anchor> {
+        self.pick_source_address_where(|node| !self.is_media_overloaded(node))
     }
 
     fn is_media_overloaded(&self, node: NodeId) -> bool {
@@ -32,8 +32,8 @@ impl State {
     /// True while only media load keeps campaign calls from starting.
     pub fn lacks_media_cpu(&self) -> bool {
         self.nodes.keys().any(|node| self.is_media_overloaded(*node))
-            && self.campaign_anchor().is_none()
-            && self.pick_anchor().is_some()
+            && self.campaign_source_address().is_none()
+            && self.pick_source_address().is_some()
     }
 
     /// Why campaign calls are currently paused cluster-wide.
@@ -75,12 +75,12 @@ impl State {
     fn campaign_hold(&self, site: &Site, row: &CampaignRow) -> Option<DialHold> {
         let spec = site.campaign(&row.name).filter(|spec| spec.content.account.is_none())?;
         let mut routed = site.routes.iter().flat_map(|route| &route.trunks);
-        let outage = routed.find_map(|choice| {
-            let open = self.trunk_outage(&(site.tenant.clone(), choice.value.clone()))?;
+        let outage = routed.find_map(|entry| {
+            let open = self.trunk_outage(&(site.tenant.clone(), entry.value.clone()))?;
             let is_needed =
-                spec.trunk.as_ref().map_or_else(|| !self.has_healthy_route(site), |only| *only == choice.value);
+                spec.trunk.as_ref().map_or_else(|| !self.has_healthy_route(site), |only| *only == entry.value);
             is_needed.then(|| DialHold {
-                provider: CallProvider::Trunk(choice.value.clone()),
+                provider: CallProvider::Trunk(entry.value.clone()),
                 cause: HoldCause::Open(open.reason.clone()),
                 until: open.probe_at,
             })

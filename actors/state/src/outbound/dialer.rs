@@ -116,9 +116,9 @@ pub fn next_task_due(
     let reserved = keys::reserved_for(tenant, agent);
     let reserved = tasks_by_index(rows, tenant, (&reserved, None), limits::TASKS_SCANNED_PER_CONTACT);
     let reserved = reserved.iter().filter(|task| campaigns.contains(&task.campaign));
-    let listed = campaigns.iter().filter_map(|name| {
+    let unreserved = campaigns.iter().filter_map(|name| {
         let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
         keys::time_of(&first.first()?.0)
     });
-    reserved.map(|task| task.due).chain(listed).min()
+    reserved.map(|task| task.due).chain(unreserved).min()
 }

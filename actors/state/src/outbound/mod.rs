@@ -58,7 +58,7 @@ pub struct PendingTaskCalls {
 }
 
 /// True if a customer who was added to the campaign at `at` may not be added again yet.
-pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
+pub fn was_recently_added(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
     spec.repeat_ms.is_none_or(|repeat_ms| now.since(at) < repeat_ms)
 }
 

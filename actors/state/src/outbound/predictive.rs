@@ -26,7 +26,9 @@ impl State {
                 }
                 (true, false) => reserved.push(agent.1.clone()),
                 (false, true) => {
-                    if let Some(load) = self.load_of(row, spec, now).filter(|_| self.waiting_callers_for(agent) == 0) {
+                    if let Some(load) =
+                        self.pacing_load(row, spec, now).filter(|_| self.waiting_callers_for(agent) == 0)
+                    {
                         loads.push(load);
                         pool.push(agent.clone());
                     }
@@ -60,7 +62,7 @@ impl State {
     }
 
     /// A busy agent's activity, if its end can be predicted.
-    fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<PacingLoad> {
+    fn pacing_load(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<PacingLoad> {
         if let AgentActivity::WrapUp(until) = agent.activity {
             return Some(PacingLoad::WrapUp { left_ms: until.since(now) });
         }

@@ -64,7 +64,7 @@ impl State {
         let holder = holder.map(|holder| (holder, row.address));
         holder.or_else(|| {
             let seed = CallId(row.created_index);
-            let (address, _, holder) = self.anchor_elsewhere(seed, NodeId::default())?;
+            let (address, _, holder) = self.address_on_other_node(seed, NodeId::default())?;
             Some((holder, address))
         })
     }

@@ -26,7 +26,7 @@ impl State {
         if let Some(pin) = self.hot_desk_pin(call, leg) {
             return Some(InCallDtmfMode::AgentPin(pin.clone()));
         }
-        if let Some(mode) = self.pin_for(call, leg) {
+        if let Some(mode) = self.conference_pin_mode(call, leg) {
             return Some(mode);
         }
         let codes = &self.site(&call.tenant)?.codes;

@@ -172,7 +172,7 @@ impl State {
     }
 
     /// The conference PIN that a leg must enter now.
-    pub fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
+    pub fn conference_pin_mode(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
         let Stage::ConferencePin(pin_entry) = &call.stage else {
             return None;
         };

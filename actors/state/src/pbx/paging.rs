@@ -12,8 +12,8 @@ impl State {
     /// The caller may not page, or no member is available.
     pub fn page_members(&self, by: &TenantKey<Extension>, number: &str) -> Result<Vec<Extension>, Cause> {
         let spec = self.site(&by.0).and_then(|site| site.pages.get(number)).ok_or(Cause::UNKNOWN_NUMBER)?;
-        let is_open = spec.callers.is_empty() && !self.has_static_contact(by);
-        if !is_open && !spec.callers.contains(&by.1) {
+        let allows_any_caller = spec.callers.is_empty() && !self.has_static_contact(by);
+        if !allows_any_caller && !spec.callers.contains(&by.1) {
             return Err(Cause::FORBIDDEN);
         }
         let members = spec.members.iter().filter(|member| self.auto_answer_refusal(by, member).is_none());

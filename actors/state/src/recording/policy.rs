@@ -16,10 +16,10 @@ impl State {
         let agents = call.connected_legs().filter_map(|leg| self.agent_of_leg(call, leg));
         let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
         let legs = call.connected_legs().filter_map(|leg| self.leg_rule(site, call, leg));
-        let rule = agents.chain(legs).chain(self.rule_without_agents(call)).max()?;
+        let rule = agents.chain(legs).chain(self.recording_rule_without_agents(call)).max()?;
         // Checked last, because it scans all agents of the site.
-        let is_barred = || call.connected_legs().any(|leg| self.is_unrecorded_agent_extension(call, leg));
-        let is_never = rule == RecordRule::Never || is_barred();
+        let has_unrecorded_agent = || call.connected_legs().any(|leg| self.is_unrecorded_agent_extension(call, leg));
+        let is_never = rule == RecordRule::Never || has_unrecorded_agent();
         Some(if is_never { RecordRule::Never } else { rule })
     }
 
@@ -30,7 +30,7 @@ impl State {
         extensions.filter_map(|extension| site.extensions.get(&extension)?.record).chain(leg.record).max()
     }
 
-    pub fn rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
+    pub fn recording_rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
         let site = self.site(&call.tenant)?;
         if let Some(room) = &call.recording.room {
             return site.room(&room.name).and_then(|spec| spec.record).or(Some(RecordRule::Never));

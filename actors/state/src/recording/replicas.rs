@@ -13,8 +13,8 @@ impl State {
     /// The nodes that hold a recording's complete audio, including nodes that are down but not those removed from the
     /// cluster.
     pub fn replica_nodes(&self, recording: &RecordingRow) -> BTreeSet<NodeId> {
-        let copies = recording.replicas.iter();
-        let members = copies.filter(|node| self.nodes.contains_key(*node));
+        let replicas = recording.replicas.iter();
+        let members = replicas.filter(|node| self.nodes.contains_key(*node));
         members.copied().collect()
     }
 
@@ -27,8 +27,8 @@ impl State {
 
     /// True if a recording needs another replica.
     pub fn is_under_replicated(&self, recording: &RecordingRow) -> bool {
-        let storing = self.nodes.values().filter(|node| !node.witness);
-        let required = limits::RECORDING_REPLICAS.min(storing.count());
+        let storage_nodes = self.nodes.values().filter(|node| !node.witness);
+        let required = limits::RECORDING_REPLICAS.min(storage_nodes.count());
         let holders = self.replica_nodes(recording);
         recording.archived().is_none() && (holders.len() < required || self.lacks_second_zone(&holders))
     }

@@ -18,7 +18,7 @@ impl State {
             let is_billed = move |leg: &&LegRow| Self::payer(call, leg).as_ref() == Some(extension);
             call.legs.iter().filter(is_billed)
         });
-        // Likewise skip a dial attempt that a later attempt has superseded.
+        // Skip a dial attempt that a later attempt has superseded.
         legs.filter(|leg| !matches!(leg.desired, DesiredLegState::End(_))).count()
     }
 

@@ -32,8 +32,8 @@ impl State {
     /// True for a call to an emergency number, even one that is answered internally.
     pub fn is_emergency_call(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
-        let is_service = site.is_some_and(|site| emergency_service(site, &call.to).is_some());
-        call.emergency.is_some() || is_service
+        let is_emergency_number = site.is_some_and(|site| emergency_service(site, &call.to).is_some());
+        call.emergency.is_some() || is_emergency_number
     }
 }
 

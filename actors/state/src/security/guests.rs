@@ -53,15 +53,15 @@ impl State {
                     return Some(limit.cause());
                 }
                 let rule = site.route_for(from.extension.as_ref(), &to)?;
-                let is_full = |choice: &WeightedEntry<TrunkName>| {
-                    let trunk = (tenant.clone(), choice.value.clone());
+                let is_full = |entry: &WeightedEntry<TrunkName>| {
+                    let trunk = (tenant.clone(), entry.value.clone());
                     !self.has_trunk_capacity(site, &trunk) || self.trunk_limit(&trunk, &number).is_some()
                 };
                 rule.trunks.iter().all(is_full).then_some(Cause::CONGESTION)
             }
             Destination::Group(group) => {
-                let is_empty = self.is_group_unavailable(tenant, &group);
-                is_empty.then_some(Cause::NO_ANSWER)
+                let is_unavailable = self.is_group_unavailable(tenant, &group);
+                is_unavailable.then_some(Cause::NO_ANSWER)
             }
             Destination::Queue { .. }
             | Destination::Script(_)

@@ -34,19 +34,23 @@ impl State {
     /// True if this change would leave the cluster or a client without an administrator. Only a change to the author's
     /// own user can do that, since any other author is an administrator who remains.
     pub fn is_admin_lockout(&self, author: Option<TokenId>, user: &UserRow, change: &UserChange) -> bool {
-        let is_peer = |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
-        let resigns = matches!(change, UserChange::Remove | UserChange::Disable)
-            || matches!(change, UserChange::Access(new) if !is_peer(&new.access));
+        let is_same_client_admin =
+            |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
+        let drops_admin_role = matches!(change, UserChange::Remove | UserChange::Disable)
+            || matches!(change, UserChange::Access(new) if !is_same_client_admin(&new.access));
         let is_self = author
             .and_then(|id| self.tokens.get(&id))
             .is_some_and(|row| row.is_session && row.spec.name == user.name());
-        let is_successor = |other: &UserRow| {
-            other.id != user.id && is_peer(&other.access) && !other.is_disabled && other.credential.is_some()
+        let is_other_admin = |other: &UserRow| {
+            other.id != user.id
+                && is_same_client_admin(&other.access)
+                && !other.is_disabled
+                && other.credential.is_some()
         };
         self.has_level(3)
-            && resigns
+            && drops_admin_role
             && is_self
             && user.access.is_administrator()
-            && !self.users.values().any(is_successor)
+            && !self.users.values().any(is_other_admin)
     }
 }

@@ -77,8 +77,8 @@ impl State {
             let waiting = self.waiting_count(&key);
             let calls = self.waiting.get(&key).into_iter().flatten();
             let entries = calls.filter_map(|(_, id)| self.calls.get(id)?.queue_entry.as_ref());
-            let rescued: u64 = entries.map(|entry| u64::from(entry.is_failover_requeue)).sum();
-            (row.counters.entered + rescued != row.counters.departures() + waiting)
+            let requeued: u64 = entries.map(|entry| u64::from(entry.is_failover_requeue)).sum();
+            (row.counters.entered + requeued != row.counters.departures() + waiting)
                 .then(|| format!("queue {queue}: arrivals differ from departures plus waiting callers"))
         });
         queues.collect()

@@ -35,15 +35,15 @@ pub trait AnyTable: Sync {
     fn period(&self) -> Option<Period>;
     fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
     fn client(&self, ctx: &Context<'_>, value: &[u8]) -> Option<ClientName>;
-    fn belongs_to(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool;
+    fn belongs_to(&self, scanner: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool;
     /// True if an erasure scans this table on disk.
     fn is_searched(&self) -> bool;
     /// How an erasure treats a row.
-    fn erasure_action(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction;
+    fn erasure_action(&self, scanner: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction;
     /// The rows in memory that an erasure changes, each with its replacement.
     fn erasures_in_memory(
         &self,
-        person: &SubjectScanner<'_>,
+        scanner: &SubjectScanner<'_>,
         state: &State,
         rows: &dyn RowsRead,
     ) -> Vec<(Vec<u8>, Option<Vec<u8>>)>;
@@ -85,14 +85,14 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
         }
     }
 
-    pub fn is_owned_by(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, row: &R) -> bool {
+    pub fn is_owned_by(&self, scanner: &SubjectScanner<'_>, ctx: &Context<'_>, row: &R) -> bool {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,
             Subject::Own(identity, _) => {
-                person.is_subject(ctx.rows, self.table, &identity(ctx, row), &|| self.client_of(ctx, row))
+                scanner.is_subject(ctx.rows, self.table, &identity(ctx, row), &|| self.client_of(ctx, row))
             }
             Subject::Inherited(_) => {
-                self.inherit(ctx, row, |parent, ctx, value| parent.belongs_to(person, ctx, value)) == Some(true)
+                self.inherit(ctx, row, |parent, ctx, value| parent.belongs_to(scanner, ctx, value)) == Some(true)
             }
         }
     }
@@ -158,32 +158,32 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         self.client_of(ctx, &self.decode(ctx.key, value)?)
     }
 
-    fn belongs_to(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool {
+    fn belongs_to(&self, scanner: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> bool {
         matches!(self.subject, Subject::Own(..) | Subject::Inherited(_))
-            && person.may_own(self.table, value)
-            && self.decode(ctx.key, value).is_some_and(|row| self.is_owned_by(person, ctx, &row))
+            && scanner.may_own(self.table, value)
+            && self.decode(ctx.key, value).is_some_and(|row| self.is_owned_by(scanner, ctx, &row))
     }
 
     fn is_searched(&self) -> bool {
         self.is_on_disk() && !matches!(self.erasure(), None | Some(Erasure::WithParent | Erasure::Keep))
     }
 
-    fn erasure_action(&self, person: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
+    fn erasure_action(&self, scanner: &SubjectScanner<'_>, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
         match self.erasure() {
-            Some(Erasure::Delete) if self.belongs_to(person, ctx, value) => ErasureAction::Delete,
-            Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => person.redact_texts(value, None),
+            Some(Erasure::Delete) if self.belongs_to(scanner, ctx, value) => ErasureAction::Delete,
+            Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => scanner.redact_texts(value, None),
             Some(Erasure::Edit(edit)) => {
-                let edited = self.decode(ctx.key, value).and_then(|row| edit(person, &row));
+                let edited = self.decode(ctx.key, value).and_then(|row| edit(scanner, &row));
                 edited.as_ref().map(encode_row).into()
             }
-            Some(Erasure::Custom(action)) => action(person, ctx, value),
+            Some(Erasure::Custom(action)) => action(scanner, ctx, value),
             Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep) | None => ErasureAction::Keep,
         }
     }
 
     fn erasures_in_memory(
         &self,
-        person: &SubjectScanner<'_>,
+        scanner: &SubjectScanner<'_>,
         state: &State,
         rows: &dyn RowsRead,
     ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
@@ -192,12 +192,12 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
         };
         let changed = (resident.rows)(state).iter().filter_map(|(key, row)| {
             let key = key.bytes();
-            let ctx = person.context(rows, &key);
+            let ctx = scanner.context(rows, &key);
             let new = match erasure {
-                Erasure::Delete if self.is_owned_by(person, &ctx, row) => None,
+                Erasure::Delete if self.is_owned_by(scanner, &ctx, row) => None,
                 Erasure::Edit(edit) => {
-                    let edited = edit(person, row)?;
-                    Some(encode_row(&match person.narrowed(self.table, &ctx, &encode_row(row)) {
+                    let edited = edit(scanner, row)?;
+                    Some(encode_row(&match scanner.narrowed(self.table, &ctx, &encode_row(row)) {
                         Some(narrowed) => edit(&narrowed, row)?,
                         None => edited,
                     }))

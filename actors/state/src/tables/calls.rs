@@ -43,8 +43,8 @@ pub const CALL: Declaration<CallRow, CallId> = Declaration {
     contents: "Live calls",
     key: Key::memory(|row: &CallRow| row.id),
     client: Client::Own(|ctx, row| {
-        let dialler = row.from.extension.as_ref().filter(|_| row.was_dialled_out());
-        row.client.clone().or_else(|| ctx.extension_client(dialler?))
+        let caller = row.from.extension.as_ref().filter(|_| row.was_dialled_out());
+        row.client.clone().or_else(|| ctx.extension_client(caller?))
     }),
     subject: Subject::Derived,
     parent: None,
@@ -84,7 +84,7 @@ pub const CDR: Declaration<CdrRow> = Declaration {
     client: Client::Own(|_, row| row.client.clone()),
     subject: Subject::Own(
         |_, row| cdr_identity(row),
-        Erasure::Custom(|person, ctx, value| person.scan_cdr(ctx, value)),
+        Erasure::Custom(|scanner, ctx, value| scanner.scan_cdr(ctx, value)),
     ),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
@@ -130,7 +130,10 @@ pub const RECORDING: Declaration<RecordingRow> = Declaration {
     contents: "Call and IVR recordings, with marks and comments, unless on legal hold",
     key: Key::Disk(|row| row.id.0.to_be_bytes().to_vec()),
     client: Client::Own(|_, row| row.client.clone()),
-    subject: Subject::Own(recording_identity, Erasure::Custom(|person, ctx, value| person.scan_recording(ctx, value))),
+    subject: Subject::Own(
+        recording_identity,
+        Erasure::Custom(|scanner, ctx, value| scanner.scan_recording(ctx, value)),
+    ),
     parent: None,
     retention: Retention::AppendOnly(Period::Recordings, |age, row| {
         // Voicemail expires with its mailbox row.
@@ -145,7 +148,7 @@ pub const TRANSCRIPT: Declaration<TranscriptRow> = Declaration {
     contents: "Transcripts of recordings",
     key: Key::Disk(|row| row.recording.0.to_be_bytes().to_vec()),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_transcript(ctx, value))),
+    subject: Subject::Inherited(Erasure::Custom(|scanner, ctx, value| scanner.scan_transcript(ctx, value))),
     parent: Some(|ctx, _| Some((Table::Recording, ctx.key.to_vec()))),
     retention: Retention::Cascade(&[(Table::Recording, |rows, key| {
         Vec::from_iter(rows.get(Table::Transcript, key).map(|_| key.to_vec()))

@@ -28,7 +28,7 @@ register! {
     RECORD_BY_CUSTOMER,
     CASE,
     CASE_INDEX,
-    CASE_SUM<CaseSummaryRow, TenantKey<KindName>> in case_sums,
+    CASE_SUMMARY<CaseSummaryRow, TenantKey<KindName>> in case_summaries,
     HISTORY,
     HISTORY_BY_AGE,
     CUSTOMER_IMPORT,
@@ -115,7 +115,7 @@ pub const CASE: Declaration<Case> = Declaration {
     client: Client::Own(|_, row| row.content.client.clone()),
     subject: Subject::Own(
         |_, row| SubjectIdentity::new(&row.tenant, row.content.customer.as_ref()).with_numbers(row.content.number),
-        Erasure::Custom(|person, ctx, value| person.scan_case(ctx, value)),
+        Erasure::Custom(|scanner, ctx, value| scanner.scan_case(ctx, value)),
     ),
     parent: Some(|ctx, row| Some(ctx.customer(row.content.customer.as_ref()?))),
     retention: Retention::Until("deleted, or the customer is removed"),
@@ -126,7 +126,7 @@ pub const CASE_INDEX: Declaration<()> = Declaration::index(Table::CaseIndex, 1, 
     Some((Table::Case, case_key(&ctx.site.tenant, CaseId(ctx.trailing_id()?))))
 });
 
-pub const CASE_SUM: Declaration<CaseSummaryRow, TenantKey<KindName>> =
+pub const CASE_SUMMARY: Declaration<CaseSummaryRow, TenantKey<KindName>> =
     Declaration::system(Table::CaseSum, 1, Key::memory(|row: &CaseSummaryRow| (row.tenant.clone(), row.kind.clone())));
 
 pub const HISTORY: Declaration<Version> = Declaration {
@@ -135,7 +135,7 @@ pub const HISTORY: Declaration<Version> = Declaration {
     contents: "The last 50 versions of each customer, record and case, with their authors",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_version(value))),
+    subject: Subject::Inherited(Erasure::Custom(|scanner, _, value| scanner.scan_version(value))),
     parent: Some(version_parent),
     retention: Retention::Rule(VERSIONS),
     on_restore: OnRestore::Rewind,
@@ -163,7 +163,7 @@ pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
             .ok()
     }),
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Custom(|person, ctx, value| person.scan_import(ctx, value))),
+    subject: Subject::Mentioned(Erasure::Custom(|scanner, ctx, value| scanner.scan_import(ctx, value))),
     parent: None,
     retention: Retention::Rule(Period::Fixed(limits::IMPORT_UNDO_MS)),
     on_restore: OnRestore::Rewind,
@@ -179,7 +179,7 @@ pub const SEGMENTATION: Declaration<()> = Declaration {
     client: Client::Own(|ctx, _| {
         ctx.site.clients.keys().find(|name| counts_key(&ctx.site.tenant, Some(name)) == ctx.key).cloned()
     }),
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_segmentation(value))),
+    subject: Subject::Mentioned(Erasure::Custom(|scanner, _, value| scanner.scan_segmentation(value))),
     parent: None,
     retention: Retention::Until("replaced"),
     on_restore: OnRestore::Rewind,
@@ -191,7 +191,7 @@ pub const WRITE_BACK: Declaration<WriteBack> = Declaration {
     contents: "Pending CRM write-backs",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Custom(|person, ctx, value| person.scan_write_back(ctx, value))),
+    subject: Subject::Inherited(Erasure::Custom(|scanner, ctx, value| scanner.scan_write_back(ctx, value))),
     parent: Some(|ctx, row| Some(ctx.call(row.call))),
     retention: Retention::Until("delivered, or the CDR is deleted"),
     on_restore: OnRestore::Rewind,

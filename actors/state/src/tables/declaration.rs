@@ -43,7 +43,7 @@ pub struct Declaration<R, K = Vec<u8>> {
 /// What a restore does with the changes that were committed after the restored state, on any timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnRestore {
-    /// They are undone.
+    /// The changes are undone.
     Rewind,
     /// Rows that were added stay.
     KeepAdded,

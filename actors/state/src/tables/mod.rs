@@ -1,4 +1,4 @@
-//! The declaration of every table: its key, feature level, client, data subject, parent, retention and fate in a restore.
+//! The declaration of every table: its key, feature level, client, data subject, parent, retention and restore policy.
 //!
 //! Erasure, the data access export, expiry, cascading deletes, restores and the retention page of the docs are all derived from
 //! these declarations. Use a typed constant such as [`calls::CDR`] for a known table, and [`all`] or [`declaration()`]

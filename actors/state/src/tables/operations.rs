@@ -83,8 +83,8 @@ pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
     contents: "Active alarms, with the text of help requests",
     key: Key::memory(|row: &NodeAlarm| (row.code.clone(), row.key.clone())),
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| {
-        Some(NodeAlarm { what: person.redact_mentions(&row.what)?, ..row.clone() })
+    subject: Subject::Mentioned(Erasure::Edit(|scanner, row| {
+        Some(NodeAlarm { what: scanner.redact_mentions(&row.what)?, ..row.clone() })
     })),
     parent: None,
     retention: Retention::Until("cleared"),
@@ -153,7 +153,7 @@ pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
     contents: "Encrypted responses to requests with an idempotency key",
     key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
     client: Client::None,
-    subject: Subject::Cached(Erasure::Edit(|person, row| person.redact_keyed_request(row))),
+    subject: Subject::Cached(Erasure::Edit(|scanner, row| scanner.redact_idempotency_row(row))),
     parent: None,
     retention: Retention::AppendOnly(Period::Fixed(limits::IDEMPOTENCY_MS), |age, row| {
         age.since(None, Some(row.id), row.at)
@@ -179,7 +179,7 @@ pub const EVENT: Declaration<EventRow> = Declaration {
     contents: "Events, with numbers, help requests and supervisor messages",
     key: Key::Raw(|key, value| event_position(key).and(decode(value).ok())),
     client: Client::Own(event_client),
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_event(value))),
+    subject: Subject::Mentioned(Erasure::Custom(|scanner, _, value| scanner.scan_event(value))),
     parent: None,
     retention: Retention::Swept(Period::Fixed(limits::EVENTS_RETENTION_MS), |age, row| {
         let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
@@ -194,7 +194,7 @@ pub const AUDIT: Declaration<AuditRow> = Declaration {
     contents: "Audit log",
     key: Key::External,
     client: Client::None,
-    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_audit(value))),
+    subject: Subject::Mentioned(Erasure::Custom(|scanner, _, value| scanner.scan_audit(value))),
     parent: None,
     retention: Retention::AppendOnly(Period::Records, |age, row| {
         age.since(None, age.key.first_chunk().copied().map(u64::from_be_bytes), row.at)
@@ -211,7 +211,7 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
         Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(ctx, event)),
         Delivery::Call { call, .. } => read_cdr(ctx.rows, *call)?.client,
     }),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|scanner, row| scanner.redact_dead_letter(row))),
     parent: None,
     retention: Retention::Swept(Period::Records, |age, row| age.since(Some(&row.tenant), None, row.at)),
     on_restore: OnRestore::Rewind,
@@ -223,7 +223,7 @@ pub const JOB: Declaration<JobRow> = Declaration {
     contents: "Failed and delayed jobs, with the provider's error and a webhook's event",
     key: Key::Disk(JobRow::key),
     client: Client::Own(job_client),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_job(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|scanner, row| scanner.redact_job(row))),
     parent: None,
     retention: Retention::Rule(Period::Records),
     on_restore: OnRestore::Rewind,

@@ -150,7 +150,7 @@ pub const SPENDING: Declaration<SpendingRow, TenantKey<Payer>> = Declaration {
     contents: "Spending, with the latest calls that a limit has blocked",
     key: Key::memory(|row: &SpendingRow| (row.tenant.clone(), row.payer.clone())),
     client: Client::Own(|ctx, row| ctx.payer_client(&row.payer)),
-    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_spending(row))),
+    subject: Subject::Mentioned(Erasure::Edit(|scanner, row| scanner.redact_spending(row))),
     parent: None,
     retention: Retention::Until("replaced"),
     on_restore: OnRestore::Rewind,

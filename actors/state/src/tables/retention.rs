@@ -62,7 +62,7 @@ pub struct Expiry<'a> {
 }
 
 impl Period {
-    /// Its length for a client's rows, or for the tenant's.
+    /// The period's length in ms for a client's rows, or for the tenant's.
     pub fn ms(self, site: Option<&Site>, client: Option<&ClientName>) -> u64 {
         let records = site.map_or(limits::CDR_RETENTION_DAYS, |site| site.records_days_of(client));
         let days = match self {
@@ -97,7 +97,7 @@ impl<R> Retention<R> {
 }
 
 impl<R, K> Declaration<R, K> {
-    /// How long its rows are kept; `u64::MAX` if they do not expire.
+    /// How long the table's rows are retained; `u64::MAX` if they do not expire.
     pub fn retention_ms(&self, state: &State, tenant: Option<&TenantId>, client: Option<&ClientName>) -> u64 {
         self.retention.period().map_or(u64::MAX, |period| period.of_tenant(state, tenant, client))
     }

@@ -13,7 +13,7 @@ impl State {
     pub fn trunk_reachability(&self, trunk: &TenantKey<TrunkName>) -> TrunkReachability {
         let spec = self.site(&trunk.0).and_then(|site| site.trunks.get(&trunk.1));
         let states = spec.into_iter().flat_map(|spec| &spec.destinations);
-        let states = states.map(|choice| self.destination_reachability(trunk, &choice.value));
+        let states = states.map(|entry| self.destination_reachability(trunk, &entry.value));
         // The order is down < unknown < up, since an unknown destination may still be up.
         states.max().unwrap_or(TrunkReachability::Unknown)
     }
@@ -28,7 +28,7 @@ impl State {
     pub fn destination_of(&self, trunk: &TenantKey<TrunkName>, uri: &str) -> Option<String> {
         let (_, number) = uri.rsplit_once('@')?.0.split_once(':')?;
         let spec = self.site(&trunk.0)?.trunks.get(&trunk.1)?;
-        let mut destinations = spec.destinations.iter().map(|choice| &choice.value);
+        let mut destinations = spec.destinations.iter().map(|entry| &entry.value);
         let matches_uri = |destination: &&String| uri_at(destination, number) == uri;
         destinations.find(matches_uri).cloned()
     }

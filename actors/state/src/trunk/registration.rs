@@ -15,17 +15,17 @@ impl State {
     /// serves it.
     pub fn registration_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk)?.registrar()?;
-        self.trunk_anchor(trunk)
+        self.trunk_source_address(trunk)
     }
 
     /// The service address whose holder registers with and probes a trunk; `None` if any node may do so.
-    pub fn trunk_anchor(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+    pub fn trunk_source_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk).filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
         let rank = |row: &&AddressRow| {
             let text = format!("{} {} {}", row.address, trunk.0, trunk.1);
             *blake3::hash(text.as_bytes()).as_bytes()
         };
-        let rows = self.outbound_anchors().into_iter();
+        let rows = self.outbound_source_addresses().into_iter();
         let served = rows.filter(|row| row.holder_error.is_none());
         served.max_by_key(rank).map(|row| row.address)
     }

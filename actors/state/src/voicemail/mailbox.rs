@@ -36,7 +36,7 @@ impl State {
 
     /// The lowest message id that the mailbox's portal user may play, which hides a previous owner's messages. `None`
     /// if there was no previous owner, and below feature level 3.
-    pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
+    pub fn first_visible_voicemail_id(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
         let (ownership_history, extension) = (self.ownership_history(&key.0), Extension::from(key.1.as_str()));
         // Avoids scanning all users for most mailboxes.
         ownership_history.first_visible_id(&extension, u64::MAX)?;

@@ -25,7 +25,8 @@ impl State {
     /// The messages in an extension's own box and in those that it shares.
     pub fn mwi_counts(&self, (tenant, extension): &TenantKey<Extension>) -> VoicemailCounts {
         let own_mailbox = (tenant.clone(), MailboxName::from(extension.as_str()));
-        let mut total = self.voicemail_counts_from(&own_mailbox, self.first_own_voicemail(&own_mailbox).unwrap_or(0));
+        let mut total =
+            self.voicemail_counts_from(&own_mailbox, self.first_visible_voicemail_id(&own_mailbox).unwrap_or(0));
         let shared = self.site(tenant).map(|site| site.mailboxes.shared_with(extension));
         for mailbox in shared.unwrap_or_default() {
             let counts = self.voicemail_counts(&(tenant.clone(), mailbox));

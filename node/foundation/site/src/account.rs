@@ -5,9 +5,10 @@ use strowger_model::ids::AccountId;
 use strowger_model::limits::{CAPACITY_MAX, LABEL_BYTES};
 use strowger_model::site::AccountSpec;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::{AgentKey, SiteKey, read_into};
-use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
 use super::{bind, display};
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
@@ -141,7 +142,7 @@ impl SiteReader<'_> {
         &mut self,
         medium: Medium,
         channel_keys: &[AccountKey],
-        section: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
     ) -> Result<(AccountId, AccountSpec), OperatorError> {
         let mut spec = AccountSpec::new(medium);
         read_into(&[ACCOUNT, channel_keys], self, section, &mut spec)?;

@@ -8,12 +8,12 @@ use strowger_model::ids::{AgentId, QueueName, SkillName, TeamName};
 use strowger_model::limits as core_limits;
 use strowger_model::site::{AgentSpec, RelaxStep};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::device::expand_contact;
 use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label, read_name, validate_name,
+    SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label, read_name, validate_name,
     value_error,
 };
 use super::{bind, client, desktop, display, recording, tables, treatment};
@@ -204,8 +204,8 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "relax",
         "[{after_s = 20, skills = \"\"}]",
         "steps that widen the agent pool as the wait grows; see below",
-        |reader, queue, part| {
-            queue.relax = reader.relax_steps(part)?;
+        |reader, queue, section| {
+            queue.relax = reader.relax_steps(section)?;
             Ok(())
         },
     )
@@ -281,9 +281,9 @@ pub(super) const STEP: &[StepKey] = &[
 pub(super) const AGENT: &[AgentKey] = &[
     AgentKey::manual("id", "\"a1\"", "agent ID, without spaces").since(1),
     AgentKey::manual("range", "\"a1-a9\"", "range of agent IDs with the same settings").since(1).alternative_to("id"),
-    AgentKey::custom("name", "\"Anna Meyer\"", "display name; defaults to the extension's", |_, agent, part| {
-        if part.key_location("name").is_some() {
-            agent.name = Some(read_label(part, "name")?.value);
+    AgentKey::custom("name", "\"Anna Meyer\"", "display name; defaults to the extension's", |_, agent, section| {
+        if section.key_location("name").is_some() {
+            agent.name = Some(read_label(section, "name")?.value);
         }
         Ok(())
     })
@@ -322,8 +322,8 @@ pub(super) const AGENT: &[AgentKey] = &[
         bind::queues(&mut agent.queues)
     })
     .since(1),
-    AgentKey::custom("skills", "{lang = 3}", "skills and proficiency levels, 1 to 10", |reader, agent, part| {
-        agent.skills = reader.skill_levels(part.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
+    AgentKey::custom("skills", "{lang = 3}", "skills and proficiency levels, 1 to 10", |reader, agent, section| {
+        agent.skills = reader.skill_levels(section.levels("skills", 1..=u64::from(LEVEL_MAX))?)?;
         Ok(())
     })
     .since(1)
@@ -382,27 +382,27 @@ fn format_step(step: &RelaxStep) -> String {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[SKILL], self, &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn skill(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[SKILL], self, &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if self.refs.skills.insert(SkillName::from(&*name.value)) {
             return Ok(());
         }
         Err(duplicate("skill", &name))
     }
 
-    pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[TEAM], self, &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn team(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[TEAM], self, &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if self.refs.teams.insert(TeamName::from(&*name.value)) {
             return Ok(());
         }
         Err(duplicate("team", &name))
     }
 
-    pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[PAUSE], &mut part)?;
-        let reason = read_label(&mut part, "reason")?;
+    pub(super) fn pause(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[PAUSE], &mut section)?;
+        let reason = read_label(&mut section, "reason")?;
         let pauses = &mut self.parsed.site.pauses;
         if pauses.iter().any(|pause| pause.reason == reason.value) {
             return Err(duplicate("reason code", &reason));
@@ -412,23 +412,23 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(tables::QUEUE, &mut part)?;
-        treatment::check(&spec, &part)?;
-        self.parsed.ineffective.extend(treatment::ineffective_key_warnings(&spec, &part));
-        recording::check(&self.parsed.site, &spec, &part)?;
-        let name = read_name(&mut part, "name")?;
-        self.assign_queue_client(&mut part, &name.value, &mut spec)?;
+    pub(super) fn queue(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(tables::QUEUE, &mut section)?;
+        treatment::check(&spec, &section)?;
+        self.parsed.ineffective.extend(treatment::ineffective_key_warnings(&spec, &section));
+        recording::check(&self.parsed.site, &spec, &section)?;
+        let name = read_name(&mut section, "name")?;
+        self.assign_queue_client(&mut section, &name.value, &mut spec)?;
         insert_unique(&mut self.parsed.site.queues, "queue", &name, spec)
     }
 
     /// Reads a queue's `relax` steps, which widen the agent pool as the wait grows.
-    fn relax_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
-        let steps = part.sections("relax")?;
+    fn relax_steps(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<RelaxStep>, OperatorError> {
+        let steps = section.sections("relax")?;
         if steps.len() > core_limits::RELAX_STEPS {
             let what = format!("`relax` has {} steps", steps.len());
             let next = format!("use at most {}", core_limits::RELAX_STEPS);
-            return Err(value_error(what, next, part.location()));
+            return Err(value_error(what, next, section.location()));
         }
         let mut relax: Vec<RelaxStep> = Vec::with_capacity(steps.len());
         for step in steps {
@@ -451,9 +451,9 @@ impl SiteReader<'_> {
     }
 
     /// Reads one `relax` step, which must take effect after `previous_ms`.
-    fn relax_step(&mut self, mut part: Part<'_, '_>, previous_ms: u64) -> Result<RelaxStep, OperatorError> {
-        let step = self.read_keys(&[STEP], &mut part)?;
-        let fail = |what: String, next: &str| Err(value_error(what, next, part.location()));
+    fn relax_step(&mut self, mut section: Section<'_, '_>, previous_ms: u64) -> Result<RelaxStep, OperatorError> {
+        let step = self.read_keys(&[STEP], &mut section)?;
+        let fail = |what: String, next: &str| Err(value_error(what, next, section.location()));
         if step.after_ms <= previous_ms {
             let seconds = step.after_ms / 1_000;
             let what = format!("the `relax` step at {seconds} s is out of order");
@@ -466,19 +466,20 @@ impl SiteReader<'_> {
         Ok(step)
     }
 
-    pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[AGENT], &mut part)?;
-        let ids = match part.text("range")? {
+    pub(super) fn agent(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[AGENT], &mut section)?;
+        let ids = match section.text("range")? {
             Some(range) => (expand_names(&range)?, range.location),
             None => {
-                let id = part.required("id")?;
+                let id = section.required("id")?;
                 (vec![id.value], id.location)
             }
         };
         for name in ids.0 {
             let name = Located { value: name, location: ids.1.clone() };
             validate_name(&name)?;
-            let expand = |contact: &String, key| expand_contact(contact, &name.value, part.key_location(key).as_ref());
+            let expand =
+                |contact: &String, key| expand_contact(contact, &name.value, section.key_location(key).as_ref());
             let contact = spec.contact.as_ref().map(|contact| expand(contact, "contact"));
             let devices = spec.devices.iter().map(|device| expand(device, "devices"));
             let agents = &mut self.parsed.site.agents;

@@ -6,14 +6,14 @@ use std::fmt::Display;
 
 use strowger_model::ids::{ClientName, FlowName, HoursName, LookupName, QueueName};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::display;
 use super::lookup::parse_ca_bundle;
-use super::read::{Part, SiteReader};
+use super::read::SiteReader;
 
 type ReadFn<'s> =
-    Box<dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
+    Box<dyn FnOnce(&mut SiteReader<'_>, &mut Section<'_, '_>, &'static str) -> Result<(), OperatorError> + 's>;
 
 /// A field together with the parser of its key.
 pub(super) struct Binding<'s> {
@@ -24,17 +24,17 @@ pub(super) struct Binding<'s> {
 }
 
 /// A field of type `T` or `Option<T>`.
-pub(super) trait Slot<T>: From<T> {
+pub(super) trait BoundField<T>: From<T> {
     fn display_value(&self) -> String;
 }
 
-impl<T: Display> Slot<T> for T {
+impl<T: Display> BoundField<T> for T {
     fn display_value(&self) -> String {
         self.to_string()
     }
 }
 
-impl<T: Display> Slot<T> for Option<T> {
+impl<T: Display> BoundField<T> for Option<T> {
     fn display_value(&self) -> String {
         display::optional(self.as_ref())
     }
@@ -42,13 +42,13 @@ impl<T: Display> Slot<T> for Option<T> {
 
 /// Binds a key whose parser needs the sections or attached files that have been read so far.
 pub(super) fn resolved<'s, T: 's>(
-    field: &'s mut impl Slot<T>,
+    field: &'s mut impl BoundField<T>,
     resolve: impl FnOnce(&mut SiteReader<'_>, Located<String>) -> Result<T, OperatorError> + 's,
 ) -> Binding<'s> {
     Binding {
         display_value: field.display_value(),
-        read: Box::new(move |reader, part, key| {
-            if let Some(text) = part.text(key)? {
+        read: Box::new(move |reader, section, key| {
+            if let Some(text) = section.text(key)? {
                 *field = resolve(reader, text)?.into();
             }
             Ok(())
@@ -58,7 +58,7 @@ pub(super) fn resolved<'s, T: 's>(
 
 /// Binds a key whose parser needs only the key's own text.
 pub(super) fn parsed<'s, T: 's>(
-    field: &'s mut impl Slot<T>,
+    field: &'s mut impl BoundField<T>,
     parse: fn(Located<String>) -> Result<T, OperatorError>,
 ) -> Binding<'s> {
     resolved(field, move |_, text| parse(text))
@@ -66,14 +66,14 @@ pub(super) fn parsed<'s, T: 's>(
 
 /// Binds a string key that is stored as written if it passes `check`.
 pub(super) fn checked(
-    field: &mut impl Slot<String>,
+    field: &mut impl BoundField<String>,
     check: fn(&Located<String>) -> Result<(), OperatorError>,
 ) -> Binding<'_> {
     resolved(field, move |_, text| check(&text).map(|()| text.value))
 }
 
 /// Binds a string key that is stored without validation.
-pub(super) fn verbatim(field: &mut impl Slot<String>) -> Binding<'_> {
+pub(super) fn verbatim(field: &mut impl BoundField<String>) -> Binding<'_> {
     resolved(field, |_, text| Ok(text.value))
 }
 
@@ -87,8 +87,8 @@ where
 {
     Binding {
         display_value: display::list(&*field),
-        read: Box::new(move |reader, part, key| {
-            if let Some(texts) = part.texts(key)? {
+        read: Box::new(move |reader, section, key| {
+            if let Some(texts) = section.texts(key)? {
                 let items = texts.into_iter().map(|text| resolve(reader, text));
                 *field = items.collect::<Result<_, _>>()?;
             }
@@ -109,7 +109,7 @@ pub(super) fn client(field: &mut Option<ClientName>) -> Binding<'_> {
     resolved(field, |reader, name| reader.client_named(&name))
 }
 
-pub(super) fn queue(field: &mut impl Slot<QueueName>) -> Binding<'_> {
+pub(super) fn queue(field: &mut impl BoundField<QueueName>) -> Binding<'_> {
     resolved(field, |reader, name| reader.queue_named(&name.value, &name.location))
 }
 
@@ -117,7 +117,7 @@ pub(super) fn queues(field: &mut BTreeSet<QueueName>) -> Binding<'_> {
     list::<QueueName, BTreeSet<_>>(field, |reader, name| reader.queue_named(&name.value, &name.location))
 }
 
-pub(super) fn hours(field: &mut impl Slot<HoursName>) -> Binding<'_> {
+pub(super) fn hours(field: &mut impl BoundField<HoursName>) -> Binding<'_> {
     resolved(field, |reader, name| reader.hours_named(&name))
 }
 
@@ -133,7 +133,7 @@ pub(super) fn agent_script(field: &mut Option<String>) -> Binding<'_> {
     resolved(field, |reader, name| reader.agent_script_named(name))
 }
 
-pub(super) fn scorecard(field: &mut impl Slot<String>) -> Binding<'_> {
+pub(super) fn scorecard(field: &mut impl BoundField<String>) -> Binding<'_> {
     resolved(field, |reader, name| reader.scorecard_named(&name))
 }
 

@@ -12,10 +12,10 @@ use strowger_model::security::usage::NANP_ISLANDS;
 use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey};
-use super::read::{Part, SiteReader, duplicate, invalid_value};
+use super::read::{SiteReader, duplicate, invalid_value};
 use super::{bind, describe, display, premium, range};
 
 const COUNT_MAX: u64 = 1_000_000_000;
@@ -526,9 +526,9 @@ fn max_number_lengths(country: &str) -> (u8, u8) {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[RATE], &mut part)?;
-        let text = part.required("prefix")?;
+    pub(super) fn rate(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[RATE], &mut section)?;
+        let text = section.required("prefix")?;
         for prefix in normalize_prefix(&self.parsed.site, &text)? {
             let rates = &mut self.parsed.site.tariff.rates;
             if rates.iter().any(|rate| rate.prefix == prefix) {

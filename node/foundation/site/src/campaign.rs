@@ -8,11 +8,11 @@ use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::site::{CampaignSpec, Retry, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value, read_name, value_error,
+    SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value, read_name, value_error,
 };
 use super::{bind, display, tables};
 use crate::limits;
@@ -94,8 +94,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "abroad",
         "{\"+1\" = \"office\"}",
         "calling hours by number prefix, for other time zones",
-        |reader, campaign, part| {
-            for (prefix, hours) in part.named_texts("abroad")? {
+        |reader, campaign, section| {
+            for (prefix, hours) in section.named_texts("abroad")? {
                 let digits = prefix.value.strip_prefix('+').unwrap_or_default();
                 if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
                     let next = "use + and the country code, such as \"+1\"";
@@ -131,8 +131,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
          hours), or `never`, which also adds the number to the do-not-call (DNC) list. By \
          default, an outcome named like `do not call` or `DNC` means `never`, and any other completes the task",
-        |reader, campaign, part| {
-            for (outcome, next) in part.named_texts("retry")? {
+        |reader, campaign, section| {
+            for (outcome, next) in section.named_texts("retry")? {
                 reader.check_outcome_or_group(campaign, &outcome)?;
                 campaign.retry.insert(outcome.value, parse_retry(&next)?);
             }
@@ -148,8 +148,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "{busy = \"again in 5 minutes\", machine = \"done\"}",
         "action for each unsuccessful [dial result](../supervisors/dial-results.md): `done`, or a delay \
          as in `retry`",
-        |_, campaign, part| {
-            for (result, action) in part.named_texts("redial")? {
+        |_, campaign, section| {
+            for (result, action) in section.named_texts("redial")? {
                 campaign.redial.extend([parse_redial_rule(&result, &action)?]);
             }
             Ok(())
@@ -204,8 +204,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "repeat_days",
         "365",
         "days before `when` can add the same customer again; never by default",
-        |_, campaign, part| {
-            let days = part.number("repeat_days", 1..=3_660)?;
+        |_, campaign, section| {
+            let days = section.number("repeat_days", 1..=3_660)?;
             campaign.repeat_ms = days.map(|days| days.value * DAY_MS);
             Ok(())
         },
@@ -346,12 +346,12 @@ fn format_retry(retry: Retry) -> String {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(tables::CAMPAIGN, &mut part)?;
-        super::campaign_limits::apply_supervisor_limits(&mut spec, &mut part)?;
-        self.check_campaign_content(&mut spec, &part)?;
-        self.finalise_dialer(&mut spec, &part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn campaign(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(tables::CAMPAIGN, &mut section)?;
+        super::campaign_limits::apply_supervisor_limits(&mut spec, &mut section)?;
+        self.check_campaign_content(&mut spec, &section)?;
+        self.finalise_dialer(&mut spec, &section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
@@ -359,7 +359,7 @@ impl SiteReader<'_> {
             && until <= from
         {
             let what = format!("campaign {} ends before it starts", name.value);
-            let location = part.location_of("until");
+            let location = section.location_of("until");
             let next = "set `until` to a later date";
             return Err(value_error(what, next, location));
         }

@@ -8,12 +8,12 @@ use strowger_model::ivr::flow::lookup::CALLER;
 use strowger_model::outbound::personalisation::BUILT_IN;
 use strowger_model::site::{CampaignSpec, VariantSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::call_limits::{format_amount, parse_money};
 use super::keys::{SiteKey, read_into};
 use super::naming::{validate_name, value_error};
-use super::read::{Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
+use super::read::{SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many};
 use super::{bind, display};
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -124,8 +124,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "quotas",
         "{\"age=1\" = 100}",
         "maximum complete responses per answer or field value",
-        |_, spec, part| {
-            let cells = part.levels("quotas", 0..=1_000_000)?;
+        |_, spec, section| {
+            let cells = section.levels("quotas", 0..=1_000_000)?;
             check_entry_count(cells.iter().map(|(cell, _)| cell), QUOTAS_MAX)?;
             for (cell, quota) in cells {
                 check::check_variable_value(&cell, spec.content.questions.iter().chain(&spec.content.fields))?;
@@ -159,8 +159,8 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         "variants",
         "[{name = \"a\"}, {name = \"b\", offer = \"10% off\"}]",
         "two to four arms of an A/B test; the first is the control",
-        |reader, spec, part| {
-            spec.content.variants = reader.campaign_variants(part)?;
+        |reader, spec, section| {
+            spec.content.variants = reader.campaign_variants(section)?;
             Ok(())
         },
     )
@@ -218,9 +218,9 @@ impl SiteReader<'_> {
         Ok(AccountId::new(medium, &name.value))
     }
 
-    fn campaign_variants(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<VariantSpec>, OperatorError> {
+    fn campaign_variants(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<VariantSpec>, OperatorError> {
         let mut variants: Vec<VariantSpec> = Vec::new();
-        for mut entry in part.sections("variants")? {
+        for mut entry in section.sections("variants")? {
             let mut variant = default_variant();
             read_into(&[VARIANT], self, &mut entry, &mut variant)?;
             let name = read_name(&mut entry, "name")?;
@@ -237,7 +237,7 @@ fn check_entry_count<'t>(
     mut entries: impl Iterator<Item = &'t Located<String>>,
     max: usize,
 ) -> Result<(), OperatorError> {
-    entries.nth(max).map_or(Ok(()), |surplus| Err(too_many("entries", max, &surplus.location)))
+    entries.nth(max).map_or(Ok(()), |excess| Err(too_many("entries", max, &excess.location)))
 }
 
 fn parse_variables(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {

@@ -6,8 +6,9 @@
 use strowger_model::limits::ATTEMPTS_PER_WEEK_MAX;
 use strowger_model::site::CampaignSpec;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
-use crate::read::{Part, invalid_value};
+use crate::read::invalid_value;
 
 pub(crate) const SUPERVISOR_LIMITS_KEY: &str = "supervisor_limits";
 
@@ -39,21 +40,24 @@ impl CampaignLimit {
     }
 
     /// Whether the limit applies to this kind of campaign.
-    pub(crate) fn applies(&self, has_flow: bool, is_text: bool) -> bool {
+    pub(crate) fn applies(&self, has_flow: bool, is_messaging: bool) -> bool {
         match self.key {
-            "abandon_max_percent" => !has_flow && !is_text,
+            "abandon_max_percent" => !has_flow && !is_messaging,
             "lines" => has_flow,
-            "per_minute" => has_flow || is_text,
+            "per_minute" => has_flow || is_messaging,
             _ => true,
         }
     }
 }
 
 /// Lowers a campaign's limits to its `supervisor_limits`.
-pub(crate) fn apply_supervisor_limits(spec: &mut CampaignSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
-    let (has_flow, is_text) = (spec.content.creative.flow.is_some(), spec.content.account.is_some());
-    for (key, value) in part.levels(SUPERVISOR_LIMITS_KEY, 1..=1_000_000)? {
-        let applicable = LIMITS.iter().filter(|limit| limit.applies(has_flow, is_text));
+pub(crate) fn apply_supervisor_limits(
+    spec: &mut CampaignSpec,
+    section: &mut Section<'_, '_>,
+) -> Result<(), OperatorError> {
+    let (has_flow, is_messaging) = (spec.content.creative.flow.is_some(), spec.content.account.is_some());
+    for (key, value) in section.levels(SUPERVISOR_LIMITS_KEY, 1..=1_000_000)? {
+        let applicable = LIMITS.iter().filter(|limit| limit.applies(has_flow, is_messaging));
         let Some(limit) = applicable.clone().find(|limit| limit.key == key.value) else {
             let keys: Vec<&str> = applicable.map(|limit| limit.key).collect();
             return Err(invalid_value(

@@ -3,12 +3,12 @@
 use strowger_model::ids::TrunkName;
 use strowger_model::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 use strowger_sip::message::{Scheme, Uri};
 use strowger_sip::transport::Protocol;
 
 use super::keys::{TrunkKey, one_of};
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -139,15 +139,15 @@ impl SiteReader<'_> {
     /// Validates the account keys, reads the password and defaults `destinations` to the registrar.
     pub(super) fn trunk_account(
         &mut self,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
         name: &Located<String>,
         spec: &mut TrunkSpec,
     ) -> Result<(), OperatorError> {
         let fail = |what: &str, next: &str, location: String| Err(value_error(what, next, location));
         let registers = spec.auth != TrunkAuth::Ip;
-        match part.key_location("registrar") {
+        match section.key_location("registrar") {
             None if registers => {
-                let location = part.location_of("auth");
+                let location = section.location_of("auth");
                 let next = "add registrar = \"sip:HOST\" with user and password_file";
                 return fail("a registering trunk requires `registrar`", next, location);
             }
@@ -157,14 +157,14 @@ impl SiteReader<'_> {
             }
             _ => {}
         }
-        if let Some(location) = part.key_location("user")
+        if let Some(location) = section.key_location("user")
             && !registers
-            && part.key_location("realm").is_none()
+            && section.key_location("realm").is_none()
         {
             let what = "a trunk with a password and no registrar requires `realm`";
             return fail(what, "add realm = \"…\" with the carrier's realm", location);
         }
-        if let Some(path) = part.text("password_file")? {
+        if let Some(path) = section.text("password_file")? {
             let password = parse_password(&path, self.attachment(&path)?)?;
             let trunk = TrunkName::from(name.value.as_str());
             self.parsed.accounts.insert(trunk, password);
@@ -173,12 +173,12 @@ impl SiteReader<'_> {
         if spec.destinations.is_empty() {
             spec.destinations.extend(registrar.map(WeightedEntry::unweighted));
         }
-        resolve_outbound_proxy(part, spec)
+        resolve_outbound_proxy(section, spec)
     }
 }
 
 /// Defaults the outbound proxy's transport to that of the registrar or destinations, and rejects a TLS downgrade.
-fn resolve_outbound_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
+fn resolve_outbound_proxy(section: &Section<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
     let protocol = |uri: &str| Protocol::from_uri(&Uri::parse(uri)?);
     let destinations = spec.destinations.iter().map(|to| to.value.as_str());
     let transport = destinations.chain(spec.registrar()).filter_map(protocol).max();
@@ -195,7 +195,7 @@ fn resolve_outbound_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(
     } else {
         return Ok(());
     };
-    let location = part.location_of("outbound_proxy");
+    let location = section.location_of("outbound_proxy");
     Err(value_error(what, next, location))
 }
 

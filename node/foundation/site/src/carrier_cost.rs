@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use strowger_model::ids::{ClientName, TrunkName};
 use strowger_model::site::Site;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::call_limits::parse_money;
 use super::keys::{NumberKey, TrunkKey};
-use super::read::{Part, SiteReader};
+use super::read::SiteReader;
 
 /// One cent, in millionths of the currency unit.
 const CENT: u64 = 10_000;
@@ -33,12 +34,12 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 
 impl SiteReader<'_> {
     /// Reads a trunk's rental, and divides it among clients.
-    pub(super) fn trunk_rental(&mut self, part: &mut Part<'_, '_>, trunk: &str) -> Result<(), OperatorError> {
-        let Some(text) = part.text("rental_per_month")? else {
+    pub(super) fn trunk_rental(&mut self, section: &mut Section<'_, '_>, trunk: &str) -> Result<(), OperatorError> {
+        let Some(text) = section.text("rental_per_month")? else {
             return Ok(());
         };
         let mut unallocated = parse_money(&text)?;
-        let payers: BTreeSet<ClientName> = match part.texts("rental_clients")? {
+        let payers: BTreeSet<ClientName> = match section.texts("rental_clients")? {
             Some(names) => names.iter().map(|name| self.client_named(name)).collect::<Result<_, _>>()?,
             None => self.parsed.site.clients.keys().cloned().collect(),
         };

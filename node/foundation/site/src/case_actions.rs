@@ -11,9 +11,10 @@ use strowger_model::crm::case::{CaseAction, CaseEffect, CaseState, CaseTrigger};
 use strowger_model::ids::{AccountId, KindName};
 use strowger_model::limits::CASE_ACTIONS;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::{SiteKey, non_default_values, one_of};
-use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, duplicate, invalid_value, read_name, value_error};
 use super::{bind, display};
 
 type ActionKey = SiteKey<CaseAction>;
@@ -50,8 +51,8 @@ pub(super) const ACTION: &[ActionKey] = &[
         "when",
         "{step = \"Answer\"}",
         "required values of fields, `step`, `state`, `owner` or `client`",
-        |_, action, part| {
-            action.when = read_pairs(part, "when")?;
+        |_, action, section| {
+            action.when = read_pairs(section, "when")?;
             Ok(())
         },
     )
@@ -173,8 +174,8 @@ pub(super) const ACTION: &[ActionKey] = &[
         "store",
         "{order = \"order.id\"}",
         "maps case fields to the response fields that populate them",
-        |_, action, part| {
-            action.store = read_pairs(part, "store")?;
+        |_, action, section| {
+            action.store = read_pairs(section, "store")?;
             Ok(())
         },
     )
@@ -183,14 +184,14 @@ pub(super) const ACTION: &[ActionKey] = &[
 
 impl SiteReader<'_> {
     /// Reads the `actions` of a `[[case]]`. Their references are checked once the whole site is read.
-    pub(super) fn case_actions(&mut self, case: &mut Part<'_, '_>) -> Result<Vec<CaseAction>, OperatorError> {
+    pub(super) fn case_actions(&mut self, case: &mut Section<'_, '_>) -> Result<Vec<CaseAction>, OperatorError> {
         let kind = KindName::from(case.peek("name").unwrap_or_default());
         let mut actions: Vec<CaseAction> = Vec::new();
-        for mut part in case.sections("actions")? {
-            let mut action = self.read_keys(&[ACTION], &mut part)?;
-            check_keys(&part)?;
-            let name = read_name(&mut part, "name")?;
-            if actions.iter().any(|known| known.name == name.value) {
+        for mut section in case.sections("actions")? {
+            let mut action = self.read_keys(&[ACTION], &mut section)?;
+            check_keys(&section)?;
+            let name = read_name(&mut section, "name")?;
+            if actions.iter().any(|existing| existing.name == name.value) {
                 return Err(duplicate("action", &name));
             }
             check_limit(actions.len(), CASE_ACTIONS, "actions", &name.location)?;
@@ -208,27 +209,27 @@ pub(super) fn summary(action: &CaseAction) -> String {
     format!("{} ({keys}) {hash}", action.name)
 }
 
-fn read_pairs(part: &mut Part<'_, '_>, key: &'static str) -> Result<BTreeMap<String, String>, OperatorError> {
-    let pairs = part.named_texts(key)?.into_iter();
+fn read_pairs(section: &mut Section<'_, '_>, key: &'static str) -> Result<BTreeMap<String, String>, OperatorError> {
+    let pairs = section.named_texts(key)?.into_iter();
     Ok(pairs.map(|(name, text)| (name.value, text.value)).collect())
 }
 
-fn check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
-    let has = |key: &str| part.key_location(key).is_some();
+fn check_keys(section: &Section<'_, '_>) -> Result<(), OperatorError> {
+    let has = |key: &str| section.key_location(key).is_some();
     for (what, keys) in [("trigger", ["on", "after"].as_slice()), ("effect", EFFECTS.as_slice())] {
         if keys.iter().filter(|key| has(key)).count() != 1 {
             let next = format!("set one of: {}", keys.join(", "));
-            return Err(value_error(format!("an action needs exactly one {what}"), next, part.location()));
+            return Err(value_error(format!("an action needs exactly one {what}"), next, section.location()));
         }
     }
     for (key, effects, is_required) in OPTIONS {
-        let is_blank = part.peek(key).is_none_or(|text| text.trim().is_empty());
+        let is_blank = section.peek(key).is_none_or(|text| text.trim().is_empty());
         let (what, next) = match effects.iter().find(|effect| has(effect)) {
             None if has(key) => (format!("`{key}` applies only to {}", effects.join(" and ")), "remove it"),
             Some(effect) if is_required && is_blank => (format!("`{effect}` requires `{key}`"), "add it to the action"),
             None | Some(_) => continue,
         };
-        return Err(value_error(what, next, part.location_of(key)));
+        return Err(value_error(what, next, section.location_of(key)));
     }
     Ok(())
 }

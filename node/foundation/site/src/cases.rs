@@ -6,13 +6,11 @@ use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
 use strowger_model::limits as core_limits;
 use strowger_model::site::Site;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{SiteKey, read_into};
 use super::kinds::{check_field_count, format_field, parse_title, read_identifier};
-use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error,
-};
+use super::read::{SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -62,8 +60,8 @@ pub(super) const CASE: &[CaseKey] = &[
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
         "ordered steps, each with a `title` and an optional deadline (`due`)",
-        |reader, kind, part| {
-            let steps = reader.case_steps(part)?;
+        |reader, kind, section| {
+            let steps = reader.case_steps(section)?;
             if !steps.is_empty() {
                 kind.steps = steps;
             }
@@ -76,7 +74,7 @@ pub(super) const CASE: &[CaseKey] = &[
         "fields",
         "[{name = \"reason\", title = \"Reason\", form = \"choice\", choices = [\"late\", \"broken\"]}]",
         "custom fields, each with the keys of `[[field]]`",
-        |reader, kind, part| reader.merge_case_fields(part, kind),
+        |reader, kind, section| reader.merge_case_fields(section, kind),
     )
     .since(1)
     .display_with(|kind| display::list(kind.fields.iter().map(format_field))),
@@ -120,8 +118,8 @@ pub(super) const CASE: &[CaseKey] = &[
         "actions",
         "[{name = \"escalate\", on = \"overdue\", assign = \"queue:main\"}]",
         "[actions](../supervisors/case-actions.md) on a state change or missed deadline; see below",
-        |reader, kind, part| {
-            kind.actions = reader.case_actions(part)?;
+        |reader, kind, section| {
+            kind.actions = reader.case_actions(section)?;
             Ok(())
         },
     )
@@ -156,12 +154,12 @@ pub(super) fn parse_sla_duration(text: &Located<String>) -> Result<SlaDuration, 
 }
 
 impl SiteReader<'_> {
-    pub(super) fn case(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let built_in = part.peek("name").map(KindName::from);
+    pub(super) fn case(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let built_in = section.peek("name").map(KindName::from);
         let built_in = built_in.and_then(|name| built_in_kinds().get(&name));
         let mut spec = built_in.cloned().unwrap_or_default();
-        read_into(&[CASE], self, &mut part, &mut spec)?;
-        let name = read_identifier(&mut part)?;
+        read_into(&[CASE], self, &mut section, &mut spec)?;
+        let name = read_identifier(&mut section)?;
         if name.value.len() > limits::KIND_BYTES_MAX {
             return Err(invalid_value(&name, "within the length limit", "use a shorter name"));
         }
@@ -194,11 +192,11 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    fn case_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
+    fn case_steps(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
         let mut steps: Vec<CaseStep> = Vec::new();
-        for mut part in part.sections("steps")? {
-            let step = self.read_keys(&[STEP], &mut part)?;
-            let location = part.location();
+        for mut section in section.sections("steps")? {
+            let step = self.read_keys(&[STEP], &mut section)?;
+            let location = section.location();
             if steps.iter().any(|existing| existing.title == step.title) {
                 let value = step.title;
                 return Err(duplicate("step", &Located { value, location }));
@@ -210,10 +208,10 @@ impl SiteReader<'_> {
     }
 
     /// Merges the section's fields into the case type, replacing those with the same name.
-    fn merge_case_fields(&mut self, part: &mut Part<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
+    fn merge_case_fields(&mut self, section: &mut Section<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
         let mut declared: Vec<String> = Vec::new();
-        for mut part in part.sections("fields")? {
-            let (name, field) = self.field_spec(&mut part, &[])?;
+        for mut section in section.sections("fields")? {
+            let (name, field) = self.field_spec(&mut section, &[])?;
             if case::BUILT_IN_FIELDS.contains(&name.value.as_str()) {
                 let next = "use another name: this field is built in";
                 return Err(invalid_value(&name, "allowed as a case field name", next));

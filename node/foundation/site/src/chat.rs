@@ -4,10 +4,10 @@ use rustls::pki_types::ServerName;
 use strowger_dialplan::numbering::strip_separators;
 use strowger_model::conversation::Medium;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::account::AccountKey;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::{bind, display, sources};
 
 pub(super) const CHAT: &[AccountKey] = &[
@@ -99,8 +99,8 @@ pub(super) const CHAT: &[AccountKey] = &[
 
 impl SiteReader<'_> {
     /// Reads `[[chat]]`, after the queues.
-    pub(super) fn chat(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (id, spec) = self.account(Medium::Chat, CHAT, &mut part)?;
+    pub(super) fn chat(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let (id, spec) = self.account(Medium::Chat, CHAT, &mut section)?;
         let site = &mut self.parsed.site;
         let queue = site.queues.get(&spec.queue);
         let requirements = [
@@ -112,7 +112,7 @@ impl SiteReader<'_> {
         if !spec.chat.callback_numbers.is_empty()
             && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
         {
-            let location = part.location_of("callback_numbers");
+            let location = section.location_of("callback_numbers");
             let what = format!("`callback_numbers` requires {key}");
             return Err(value_error(what, "set it, or remove `callback_numbers`", location));
         }

@@ -3,11 +3,11 @@
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::desktop::parse_pop_url;
 use super::keys::{NumberKey, QueueKey, SiteKey};
-use super::read::{Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
+use super::read::{SiteReader, check_limit, check_reference, insert_unique, read_name, value_error};
 use super::{bind, display, tables};
 use crate::limits;
 
@@ -111,9 +111,9 @@ pub(super) const NUMBER: NumberKey =
         .since(1);
 
 impl SiteReader<'_> {
-    pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(tables::CLIENT, &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn client(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(tables::CLIENT, &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let site = &self.parsed.site;
         for (key, days, limit) in [
             ("records_days", spec.records_days, site.records_days),
@@ -122,7 +122,7 @@ impl SiteReader<'_> {
             if days > Some(limit) {
                 let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
                 let next = "set the longest period in [tenant], and shorter ones for the other clients";
-                return Err(value_error(what, next, part.key_location(key).unwrap_or(name.location)));
+                return Err(value_error(what, next, section.key_location(key).unwrap_or(name.location)));
             }
         }
         if spec.title.is_empty() {
@@ -147,15 +147,15 @@ impl SiteReader<'_> {
     /// Assigns a queue to its `client`, from which it inherits defaults.
     pub(super) fn assign_queue_client(
         &mut self,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
         queue: &str,
         spec: &mut QueueSpec,
     ) -> Result<(), OperatorError> {
-        let owner = self.owning_client(part)?;
+        let owner = self.owning_client(section)?;
         if spec.outcome == OutcomeRule::Required && self.parsed.site.outcomes_for(owner.as_ref()).next().is_none() {
             let what = format!("queue {queue} requires an outcome, but all outcomes belong to other clients");
             let next = "add a shared [[outcome]], or one for the queue's client";
-            return Err(value_error(what, next, part.location()));
+            return Err(value_error(what, next, section.location()));
         }
         let Some(name) = owner else {
             return Ok(());

@@ -4,14 +4,14 @@
 use strowger_model::ids::ClientName;
 use strowger_model::site::{PricedUnit, Site};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
-use super::read::{Part, SiteReader, value_error};
+use super::read::{SiteReader, value_error};
 
 impl SiteReader<'_> {
     /// Resolves a section's optional `client` key.
-    pub(super) fn owning_client(&self, part: &mut Part<'_, '_>) -> Result<Option<ClientName>, OperatorError> {
-        part.text("client")?.map(|text| self.client_named(&text)).transpose()
+    pub(super) fn owning_client(&self, section: &mut Section<'_, '_>) -> Result<Option<ClientName>, OperatorError> {
+        section.text("client")?.map(|text| self.client_named(&text)).transpose()
     }
 
     /// Assigns agent scripts to their clients, and rejects use across clients. This is a separate pass because scripts

@@ -5,10 +5,10 @@ use strowger_model::pbx::blf::BlfToggle;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::{FeatureCodes, Site};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 
 type CodeKey = SiteKey<FeatureCodes>;
 
@@ -106,8 +106,8 @@ pub(super) fn check_unused(
 }
 
 impl SiteReader<'_> {
-    pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let codes = self.read_keys(&[CODES], &mut part)?;
+    pub(super) fn codes(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let codes = self.read_keys(&[CODES], &mut section)?;
         // A code may be followed by a number, so no code may be a prefix of another. In-call codes are a separate
         // namespace.
         let configured = codes.all();
@@ -132,13 +132,13 @@ impl SiteReader<'_> {
             if let Some((other, long)) = longer {
                 let what = format!("feature code {long} ({other}) starts with {short} ({key})");
                 let next = "change one so that no code is a prefix of another";
-                let location = part.key_location(key).or_else(|| part.key_location(other));
-                let location = location.unwrap_or_else(|| part.location());
+                let location = section.key_location(key).or_else(|| section.key_location(other));
+                let location = location.unwrap_or_else(|| section.location());
                 return Err(value_error(what, next, location));
             }
         }
         self.parsed.site.codes = codes;
-        if let Some(code) = part.text("echo_test")? {
+        if let Some(code) = section.text("echo_test")? {
             check_unused(&self.parsed.site, &code, None)?;
         }
         Ok(())

@@ -3,10 +3,11 @@
 use strowger_model::conversation::Medium;
 use strowger_platform::egress::signing_key;
 use strowger_platform::operator_error::{OperatorError, code};
+use strowger_platform::toml_reader::Section;
 
 use super::account::AccountKey;
 use super::bind;
-use super::read::{Part, SiteReader, value_error};
+use super::read::{SiteReader, value_error};
 use super::webhook::{check_url, rejection_reason};
 
 /// Minimum secret length. The secret is the bearer token for a public HTTP endpoint, so it must be hard to guess.
@@ -39,13 +40,13 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn connector_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut part)?;
+    pub(super) fn connector_account(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut section)?;
         if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.allow_private) {
-            let location = part.location_of("url");
+            let location = section.location_of("url");
             return Err(value_error(what, next, location));
         }
-        let path = part.required("secret_file")?;
+        let path = section.required("secret_file")?;
         self.account_secret(&id, &mut spec, &path)?;
         let is_valid = |secret: &String| {
             secret.len() >= SECRET_MIN

@@ -6,10 +6,11 @@ use strowger_model::call::Caller;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::{SharedContact, Site};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::bind;
 use super::keys::{ExtensionKey, SiteKey};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_label};
+use super::read::{SiteReader, duplicate, invalid_value, read_label};
 use crate::limits;
 use crate::phones::phonebook;
 
@@ -48,9 +49,9 @@ pub(super) const UNLISTED: ExtensionKey =
     .since(3);
 
 impl SiteReader<'_> {
-    pub(super) fn shared_contact(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut contact = self.read_keys(&[CONTACT], &mut part)?;
-        let name = read_label(&mut part, "name")?;
+    pub(super) fn shared_contact(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut contact = self.read_keys(&[CONTACT], &mut section)?;
+        let name = read_label(&mut section, "name")?;
         contact.name.clone_from(&name.value);
         let key = match &contact.client {
             Some(client) => format!("{client}:{}", name.value),

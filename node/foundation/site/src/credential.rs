@@ -4,11 +4,11 @@ use axum::http::HeaderName;
 use strowger_model::ids::{AccountId, CrmSyncName, LookupName};
 use strowger_model::site::{AccountSpec, CredentialSpec, Site};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
 use super::lookup::is_cleartext;
-use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::check_url;
 use super::{bind, display};
 use crate::limits;
@@ -153,22 +153,22 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
 
 impl SiteReader<'_> {
     /// Reads `[[credential]]`, after the integrations.
-    pub(super) fn credential(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[CREDENTIAL], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn credential(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[CREDENTIAL], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.applies_to.is_empty() {
             return Err(invalid_value(&name, "used", "list an integration in `applies_to`"));
         }
         if spec.token_url.is_some() {
-            part.required("client_id")?;
+            section.required("client_id")?;
         } else if let Some((key, location)) =
-            OAUTH_KEYS.into_iter().find_map(|key| Some((key, part.key_location(key)?)))
+            OAUTH_KEYS.into_iter().find_map(|key| Some((key, section.key_location(key)?)))
         {
             let what = format!("`{key}` applies only to OAuth");
             return Err(value_error(what, "remove it, or use `token_url`", location));
         }
-        self.store_secret(CredentialSpec::secret(&name.value), &part.required("secret_file")?)?;
-        if let Some(path) = part.text("refresh_token_file")? {
+        self.store_secret(CredentialSpec::secret(&name.value), &section.required("secret_file")?)?;
+        if let Some(path) = section.text("refresh_token_file")? {
             self.store_secret(CredentialSpec::refresh_token(&name.value), &path)?;
             spec.has_refresh_token = true;
         }

@@ -4,12 +4,12 @@ use axum::http::Uri;
 use strowger_model::ids::CrmSyncName;
 use strowger_model::site::{SyncSource, SyncSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::credential::single_line;
 use super::keys::SiteKey;
 use super::lookup::{check_address, is_cleartext};
-use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -90,8 +90,8 @@ pub(super) const CRM_SYNC: &[SyncKey] = &[
         "fields",
         "{id = \"id\", name = \"properties.lastname\"}",
         "path of each column within an item; by default, its fields are the columns",
-        |_, spec, part| {
-            for (column, path) in part.named_texts("fields")? {
+        |_, spec, section| {
+            for (column, path) in section.named_texts("fields")? {
                 spec.json.fields.insert(column.value, single_line(path)?);
             }
             Ok(())
@@ -149,30 +149,30 @@ fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
 
 impl SiteReader<'_> {
     /// Reads `[[copy]]`.
-    pub(super) fn crm_sync(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[CRM_SYNC], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn crm_sync(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[CRM_SYNC], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let sync_name = CrmSyncName::from(name.value.as_str());
         let fail = |what: &str, next: &str, location: String| Err(value_error(what, next, location));
-        if let Some(location) = part.key_location("items")
+        if let Some(location) = section.key_location("items")
             && !matches!(spec.from, SyncSource::Url(_))
         {
             return fail("`items` applies only to `url`", "remove it", location);
         }
-        if let Some(location) = part.key_location("fields")
+        if let Some(location) = section.key_location("fields")
             && !spec.json.fields.contains_key("id")
         {
             return fail("`fields` has no `id`", "add the path of the customer ID", location);
         }
-        let remote_keys = ["secret_file", "ca_file"].map(|key| part.key_location(key));
+        let remote_keys = ["secret_file", "ca_file"].map(|key| section.key_location(key));
         if let Some(location) = remote_keys.into_iter().flatten().next()
             && matches!(spec.from, SyncSource::File(_))
         {
             let what = "`secret_file` and `ca_file` do not apply to a local file";
             return fail(what, "remove it, or use `url` or `line`", location);
         }
-        let is_exposed = matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url));
-        spec.has_secret = self.read_source_secret(&mut part, sync_name.secret(), is_exposed)?;
+        let is_cleartext_url = matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url));
+        spec.has_secret = self.read_source_secret(&mut section, sync_name.secret(), is_cleartext_url)?;
         let syncs = &mut self.parsed.site.syncs;
         check_limit(syncs.len(), limits::CRM_SYNCS_MAX, "CRM syncs", &name.location)?;
         insert_unique(syncs, "CRM sync", &name, spec)

@@ -500,7 +500,7 @@ fn incomplete_objects(site: &Site) -> Vec<String> {
     // Emergency calls can use any trunk.
     let is_outbound = |name: &TrunkName| {
         let mut trunks = site.routes.iter().flat_map(|route| &route.trunks);
-        !site.emergency.is_empty() || trunks.any(|choice| choice.value == *name)
+        !site.emergency.is_empty() || trunks.any(|entry| entry.value == *name)
     };
     for (name, trunk) in &site.trunks {
         if trunk.sources.is_empty() && trunk.registrar().is_none() {
@@ -529,13 +529,13 @@ fn unused_lookups(site: &Site) -> Vec<String> {
         _ => None,
     });
     let screen_pops = site.crms.values().filter_map(|crm| crm.customer_lookup.as_ref());
-    let secrets = site.desktop.secrets.values();
-    let secrets = secrets.filter_map(|spec| Some(&spec.check.lookup.as_ref()?.lookup));
+    let secure_inputs = site.desktop.secrets.values();
+    let secure_inputs = secure_inputs.filter_map(|spec| Some(&spec.check.lookup.as_ref()?.lookup));
     let actions = site.case_actions().filter_map(|action| match &action.effect {
         CaseEffect::Lookup(name) => Some(name),
         _ => None,
     });
-    let used: BTreeSet<&LookupName> = used.chain(screen_pops).chain(secrets).chain(actions).collect();
+    let used: BTreeSet<&LookupName> = used.chain(screen_pops).chain(secure_inputs).chain(actions).collect();
     let unused = site.lookups.keys().filter(|name| !used.contains(name));
     let unused = unused.map(|name| format!("lookup {name} is unused"));
     unused.collect()
@@ -548,7 +548,7 @@ fn saturable_trunks(site: &Site) -> Vec<String> {
     for (name, trunk) in &site.trunks {
         let channels = trunk.channels;
         let mut routed_trunks = site.routes.iter().flat_map(|route| &route.trunks);
-        if channels < 2 || !routed_trunks.any(|choice| choice.value == *name) {
+        if channels < 2 || !routed_trunks.any(|entry| entry.value == *name) {
             continue;
         }
         let can_saturate = |spec: &ExtensionSpec| spec.calls_out.is_some_and(|max| max >= channels);

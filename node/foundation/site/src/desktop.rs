@@ -8,11 +8,11 @@ use strowger_model::desktop::notes::NONE_GIVEN;
 use strowger_model::ids::{BlobId, KindName};
 use strowger_model::site::{AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_label, read_name, value_error,
+    SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_label, read_name, value_error,
 };
 use super::sheet::Sheet;
 use super::{ParsedSite, bind, display};
@@ -54,8 +54,8 @@ pub(super) const AGENT_SCRIPT: &[ScriptKey] = &[
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
         "script steps, starting with the first; see below",
-        |reader, script, part| {
-            script.steps = reader.script_steps(part)?;
+        |reader, script, section| {
+            script.steps = reader.script_steps(section)?;
             Ok(())
         },
     )
@@ -94,8 +94,8 @@ pub(super) const SCRIPT_STEP: &[ScriptStepKey] = &[
         "choices",
         "[{label = \"no\", go = \"hello\"}]",
         "branches, each with a `label` and the next step in `go`; omit in a final step",
-        |reader, step, part| {
-            step.choices = reader.script_choices(part)?;
+        |reader, step, section| {
+            step.choices = reader.script_choices(section)?;
             Ok(())
         },
     )
@@ -167,7 +167,7 @@ pub(super) const POP: QueueKey = QueueKey::text(
 pub(super) fn parse_pop_url(text: Located<String>) -> Result<String, OperatorError> {
     let reason = match screen_pop_url::check(&text.value) {
         Err(reason) => reason,
-        Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
+        Ok(()) if text.value.len() > limits::POP_URL_BYTES_MAX => "is too long".to_owned(),
         Ok(()) => return Ok(text.value),
     };
     let what = format!("screen pop URL \"{}\" {reason}", text.value);
@@ -199,9 +199,9 @@ impl SiteReader<'_> {
         Ok(text.value)
     }
 
-    pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[OUTCOME], self, &mut part)?;
-        let name = read_label(&mut part, "name")?;
+    pub(super) fn outcome(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[OUTCOME], self, &mut section)?;
+        let name = read_label(&mut section, "name")?;
         let levels: Vec<&str> = name.value.split('/').collect();
         let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
         let is_valid = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
@@ -209,13 +209,13 @@ impl SiteReader<'_> {
             let next = "use a value such as \"complaint/late delivery\"";
             return Err(invalid_value(&name, "an outcome of one to three levels", next));
         }
-        let case = part.text("case")?;
+        let case = section.text("case")?;
         if let Some(kind) = &case {
             let known = self.parsed.site.case_kinds().into_keys();
             let known = known.map(KindName::as_str).collect::<Vec<_>>();
             check_reference("case", &kind.value, &kind.location, known.into_iter())?;
         }
-        let client = self.owning_client(&mut part)?;
+        let client = self.owning_client(&mut section)?;
         let site = &mut self.parsed.site;
         // Different clients may use the same name.
         let outcomes: Vec<&String> = match &client {
@@ -239,14 +239,14 @@ impl SiteReader<'_> {
             cases.insert(name.value.clone(), kind);
         }
         outcomes.push(name.value);
-        check_count(outcomes.len(), limits::OUTCOMES_MAX, "outcomes", part.location())
+        check_count(outcomes.len(), limits::OUTCOMES_MAX, "outcomes", section.location())
     }
 
-    pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let script = self.read_keys(&[AGENT_SCRIPT], &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        let versions = self.script_versions(&mut part, &name.value, &script)?;
-        if let Some(client) = part.text("client")? {
+    pub(super) fn agent_script(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let script = self.read_keys(&[AGENT_SCRIPT], &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        let versions = self.script_versions(&mut section, &name.value, &script)?;
+        if let Some(client) = section.text("client")? {
             for version in versions.iter().map(|(version, _)| version).chain([&name.value]) {
                 self.script_owners.push((version.clone(), client.clone()));
             }
@@ -256,21 +256,24 @@ impl SiteReader<'_> {
         insert_unique(scripts, "script", &name, script)
     }
 
-    pub(super) fn script_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptStep>, OperatorError> {
-        let location = part.location();
-        let parts = part.sections("steps")?;
-        check_count(parts.len(), limits::AGENT_SCRIPT_STEPS_MAX, "steps", location)?;
-        let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(parts.len());
-        let mut locations = Vec::with_capacity(parts.len());
-        for mut part in parts {
-            let mut step = self.read_keys(&[SCRIPT_STEP], &mut part)?;
-            let id = read_name(&mut part, "id")?;
+    pub(super) fn script_steps(
+        &mut self,
+        section: &mut Section<'_, '_>,
+    ) -> Result<Vec<AgentScriptStep>, OperatorError> {
+        let location = section.location();
+        let sections = section.sections("steps")?;
+        check_count(sections.len(), limits::AGENT_SCRIPT_STEPS_MAX, "steps", location)?;
+        let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(sections.len());
+        let mut locations = Vec::with_capacity(sections.len());
+        for mut section in sections {
+            let mut step = self.read_keys(&[SCRIPT_STEP], &mut section)?;
+            let id = read_name(&mut section, "id")?;
             if steps.iter().any(|other| other.id == id.value) {
                 return Err(duplicate("step", &id));
             }
             step.id = id.value;
             steps.push(step);
-            locations.push(part.location());
+            locations.push(section.location());
         }
         let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
         for (step, location) in steps.iter().zip(&locations) {
@@ -281,14 +284,14 @@ impl SiteReader<'_> {
         Ok(steps)
     }
 
-    fn script_choices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<AgentScriptChoice>, OperatorError> {
-        let location = part.location();
-        let parts = part.sections("choices")?;
-        check_count(parts.len(), limits::AGENT_SCRIPT_CHOICES_MAX, "choices", location)?;
-        let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(parts.len());
-        for mut part in parts {
-            let mut choice = self.read_keys(&[SCRIPT_CHOICE], &mut part)?;
-            let label = read_label(&mut part, "label")?;
+    fn script_choices(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<AgentScriptChoice>, OperatorError> {
+        let location = section.location();
+        let sections = section.sections("choices")?;
+        check_count(sections.len(), limits::AGENT_SCRIPT_CHOICES_MAX, "choices", location)?;
+        let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(sections.len());
+        for mut section in sections {
+            let mut choice = self.read_keys(&[SCRIPT_CHOICE], &mut section)?;
+            let label = read_label(&mut section, "label")?;
             // Records identify the chosen answer by its label.
             if choices.iter().any(|other| other.label == label.value) {
                 return Err(duplicate("choice", &label));
@@ -299,30 +302,30 @@ impl SiteReader<'_> {
         Ok(choices)
     }
 
-    pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[FAQ], self, &mut part)?;
-        let file = part.required("file")?;
+    pub(super) fn faq(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[FAQ], self, &mut section)?;
+        let file = section.required("file")?;
         let sheet = Sheet::new(&file.value, self.attachment(&file)?);
         let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
         let (entries, warnings) = sheet.read(&self.parsed.site, &faq_schema(), require, limits::FAQ_MAX, faq_entry)?;
         self.parsed.ineffective.extend(warnings);
-        let client = self.owning_client(&mut part)?;
+        let client = self.owning_client(&mut section)?;
         if let Some(spec) = client.as_ref().and_then(|client| self.parsed.site.clients.get_mut(client)) {
             spec.has_faq = true;
         }
         let faq = &mut self.parsed.site.desktop.faq;
         faq.extend(entries.into_iter().map(|entry| FaqEntry { client: client.clone(), ..entry }));
-        check_count(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
+        check_count(faq.len(), limits::FAQ_MAX, "FAQ entries", section.location())?;
         let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
         let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
         let bytes: usize = faq.iter().map(bytes).sum();
-        check_count(bytes, limits::FAQ_BYTES_MAX, "bytes of FAQ text", part.location())
+        check_count(bytes, limits::FAQ_BYTES_MAX, "bytes of FAQ text", section.location())
     }
 
-    pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[CITY], self, &mut part)?;
-        let prefix = part.required("prefix")?;
-        let city = read_label(&mut part, "name")?;
+    pub(super) fn city(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[CITY], self, &mut section)?;
+        let prefix = section.required("prefix")?;
+        let city = read_label(&mut section, "name")?;
         let digits = numbering::strip_separators(&prefix.value);
         let digits = digits.and_then(|digits| Some(digits.strip_prefix('+')?.to_owned()));
         let digits = digits.filter(|digits| (2..=strowger_model::number::DIGITS_MAX).contains(&digits.len()));

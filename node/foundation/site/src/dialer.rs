@@ -3,10 +3,11 @@
 use strowger_model::conversation::Medium;
 use strowger_model::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::SiteKey;
 use super::phones::time_zone::Zone;
-use super::read::{Part, SiteReader, value_error};
+use super::read::{SiteReader, value_error};
 
 type CampaignKey = SiteKey<CampaignSpec>;
 
@@ -70,10 +71,10 @@ impl SiteReader<'_> {
     pub(super) fn finalise_dialer(
         &mut self,
         spec: &mut CampaignSpec,
-        part: &Part<'_, '_>,
+        section: &Section<'_, '_>,
     ) -> Result<(), OperatorError> {
         let invalid = |key: &str, what: &str, next: &str| {
-            let location = part.location_of(key);
+            let location = section.location_of(key);
             Err(value_error(what.to_owned(), next.to_owned(), location))
         };
         if spec.dialling_mode == DiallingMode::Predictive && spec.queue.is_none() {
@@ -92,8 +93,8 @@ impl SiteReader<'_> {
                 "use a higher value, or remove the key",
             );
         }
-        spec.has_default_delays = part.key_location("pause_s").is_none();
-        if part.key_location("local_hours").is_none() {
+        spec.has_default_delays = section.key_location("pause_s").is_none();
+        if section.key_location("local_hours").is_none() {
             // 16 CFR 310.4(c) applies in the callee's local time, regardless of the dialer mode.
             spec.dialer.local_hours = !rings_agent_first(spec) || self.parsed.site.numbering.country == "1";
         }

@@ -224,7 +224,7 @@ impl Draft {
         let Some(text) = value.as_str() else {
             return value;
         };
-        let is_text = !self.files.contains_key(text) && (is_sentence(text) || !text.contains(['.', '/']));
+        let is_tts_text = !self.files.contains_key(text) && (is_sentence(text) || !text.contains(['.', '/']));
         match (key.kind.as_str(), uploads.get(text)) {
             ("audio", Some(bytes)) => {
                 let name = text.rsplit(['/', '\\']).next().unwrap_or_default().chars();
@@ -234,7 +234,7 @@ impl Draft {
                 self.audio.insert(path.clone());
                 return path.into();
             }
-            ("audio", None) if is_text && !text.starts_with(SITE_TTS_PREFIX) => {
+            ("audio", None) if is_tts_text && !text.starts_with(SITE_TTS_PREFIX) => {
                 return format!("{SITE_TTS_PREFIX} {text}").into();
             }
             ("file", Some(bytes)) => {

@@ -4,11 +4,11 @@ use strowger_model::conversation::{Medium, MessageContent};
 use strowger_model::site::EmailSpec;
 use strowger_platform::mail_server::{Endpoint, can_send_password, is_address, is_server_url};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::account::AccountKey;
 use super::credential::single_line;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
 use super::{bind, display};
 
@@ -179,18 +179,18 @@ fn is_same_folder(a: &EmailSpec, b: &EmailSpec) -> bool {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
+    pub(super) fn email_account(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut section)?;
         let mut others = self.parsed.site.accounts.iter();
         if let Some((other, _)) = others.find(|(_, other)| is_same_folder(&spec.email, &other.email)) {
             let what = format!("{other} already imports this folder");
-            return Err(value_error(what, "use another `folder`, or omit `imap`", part.location()));
+            return Err(value_error(what, "use another `folder`, or omit `imap`", section.location()));
         }
         spec.endpoint = format!("{} {}", spec.email.smtp, spec.email.imap.as_deref().unwrap_or("-"));
-        if let Some(path) = part.text("password_file")? {
+        if let Some(path) = section.text("password_file")? {
             self.account_secret(&id, &mut spec, &path)?;
         }
-        if let Some(path) = part.text("smtp_password_file")? {
+        if let Some(path) = section.text("smtp_password_file")? {
             spec.email.has_smtp_password = true;
             self.store_secret(id.smtp_secret(), &path)?;
         }

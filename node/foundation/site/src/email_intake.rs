@@ -4,11 +4,11 @@ use jiff::civil::Date;
 use strowger_model::limits::{LABEL_BYTES, PRIORITY_MAX};
 use strowger_model::site::EmailRule;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::account::AccountKey;
 use super::keys::{SiteKey, non_default_values};
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::{bind, display};
 
 type RuleKey = SiteKey<EmailRule>;
@@ -20,8 +20,8 @@ pub(super) const START_DATE: AccountKey = AccountKey::custom(
     "start_date",
     "\"2026-03-01\"",
     "date from which [existing unread mail](../operators/email-import.md) is queued; by default, 14 days before the first connection",
-    |_, spec, part| {
-        for text in part.dates("start_date")? {
+    |_, spec, section| {
+        for text in section.dates("start_date")? {
             let date = text.value.trim().parse::<Date>().ok().filter(|date| (1970..=2999).contains(&date.year()));
             let date = date.filter(|_| spec.email.start_date.is_none());
             let date = date.ok_or_else(|| invalid_value(&text, "a valid `start_date`", "use one date as YYYY-MM-DD"))?;
@@ -47,8 +47,8 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
     "rules",
     "[{subject = [\"urgent\"], priority = 50}]",
     "[routing and spam rules](../operators/email-rules.md); see below",
-    |reader, spec, part| {
-        spec.email.rules = reader.email_rules(part)?;
+    |reader, spec, section| {
+        spec.email.rules = reader.email_rules(section)?;
         Ok(())
     },
 )
@@ -60,20 +60,25 @@ pub(super) const RULES: AccountKey = AccountKey::custom(
 
 /// Keys of one entry in an account's `rules` list.
 pub(super) const RULE: &[RuleKey] = &[
-    RuleKey::custom("to", "[\"billing@example.com\"]", "recipient addresses; `*` matches any text", |_, rule, part| {
-        rule.to = read_patterns(part, "to", parse_address_pattern)?;
-        Ok(())
-    })
+    RuleKey::custom(
+        "to",
+        "[\"billing@example.com\"]",
+        "recipient addresses; `*` matches any text",
+        |_, rule, section| {
+            rule.to = read_patterns(section, "to", parse_address_pattern)?;
+            Ok(())
+        },
+    )
     .since(3)
     .display_with(|rule| display::list(&rule.to)),
-    RuleKey::custom("from", "[\"*@partner.example\"]", "sender addresses; `*` matches any text", |_, rule, part| {
-        rule.from = read_patterns(part, "from", parse_address_pattern)?;
+    RuleKey::custom("from", "[\"*@partner.example\"]", "sender addresses; `*` matches any text", |_, rule, section| {
+        rule.from = read_patterns(section, "from", parse_address_pattern)?;
         Ok(())
     })
     .since(3)
     .display_with(|rule| display::list(&rule.from)),
-    RuleKey::custom("subject", "[\"invoice\"]", "substrings of the subject", |_, rule, part| {
-        rule.subject = read_patterns(part, "subject", |text| Ok(text.value.clone()))?;
+    RuleKey::custom("subject", "[\"invoice\"]", "substrings of the subject", |_, rule, section| {
+        rule.subject = read_patterns(section, "subject", |text| Ok(text.value.clone()))?;
         Ok(())
     })
     .since(3)
@@ -82,8 +87,8 @@ pub(super) const RULE: &[RuleKey] = &[
         "header",
         "[\"Importance: high\"]",
         "header names, each with an optional substring of its value",
-        |_, rule, part| {
-            rule.headers = read_patterns(part, "header", parse_header_pattern)?;
+        |_, rule, section| {
+            rule.headers = read_patterns(section, "header", parse_header_pattern)?;
             Ok(())
         },
     )
@@ -104,8 +109,8 @@ pub(super) const RULE: &[RuleKey] = &[
         |rule| &mut rule.priority,
     )
     .since(3),
-    RuleKey::custom("spam", "true", "spam verdict; overrides `X-Spam-Flag`", |_, rule, part| {
-        rule.spam = part.flag("spam")?;
+    RuleKey::custom("spam", "true", "spam verdict; overrides `X-Spam-Flag`", |_, rule, section| {
+        rule.spam = section.flag("spam")?;
         Ok(())
     })
     .since(3)
@@ -114,13 +119,13 @@ pub(super) const RULE: &[RuleKey] = &[
 
 /// Reads one pattern or a list of them, in lower case.
 fn read_patterns<T>(
-    part: &mut Part<'_, '_>,
+    section: &mut Section<'_, '_>,
     key: &'static str,
     parse: fn(&Located<String>) -> Result<T, OperatorError>,
 ) -> Result<Vec<T>, OperatorError> {
-    let texts = match part.peek(key) {
-        Some(_) => part.text(key)?.map(|text| vec![text]),
-        None => part.texts(key)?,
+    let texts = match section.peek(key) {
+        Some(_) => section.text(key)?.map(|text| vec![text]),
+        None => section.texts(key)?,
     };
     let Some(texts) = texts else {
         return Ok(Vec::new());
@@ -128,7 +133,7 @@ fn read_patterns<T>(
     // An empty condition would match all mail.
     if texts.is_empty() || texts.iter().any(|text| !(1..=LABEL_BYTES).contains(&text.value.trim().len())) {
         let next = format!("use patterns of 1 to {LABEL_BYTES} bytes, or remove the key");
-        return Err(value_error(format!("`{key}` is empty or too long"), next, part.location_of(key)));
+        return Err(value_error(format!("`{key}` is empty or too long"), next, section.location_of(key)));
     }
     texts.iter().map(|text| parse(&text.with_value(text.value.trim().to_lowercase()))).collect()
 }
@@ -143,7 +148,7 @@ fn parse_address_pattern(text: &Located<String>) -> Result<String, OperatorError
             "use a list such as [\"anna@example.com\", \"*@example.org\"]",
         ));
     }
-    let wildcard = |is_open: bool| if is_open { "*" } else { "" };
+    let wildcard = |is_open_ended: bool| if is_open_ended { "*" } else { "" };
     Ok([wildcard(pattern.starts_with('@')), pattern, wildcard(pattern.ends_with('@'))].concat())
 }
 
@@ -157,9 +162,9 @@ fn parse_header_pattern(text: &Located<String>) -> Result<(String, String), Oper
 }
 
 impl SiteReader<'_> {
-    fn email_rules(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<EmailRule>, OperatorError> {
+    fn email_rules(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<EmailRule>, OperatorError> {
         let (mut rules, mut total) = (Vec::new(), 0);
-        for mut entry in part.sections("rules")? {
+        for mut entry in section.sections("rules")? {
             let rule = self.read_keys(&[RULE], &mut entry)?;
             let count = rule.to.len() + rule.from.len() + rule.subject.len() + rule.headers.len();
             total += count;

@@ -4,12 +4,12 @@ use std::net::Ipv6Addr;
 
 use strowger_model::site::{EncryptionPolicy, TrunkSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Protocol;
 
 use super::keys::{ExtensionKey, GlobalKey, TrunkKey, one_of};
-use super::read::{Part, invalid_value, value_error};
+use super::read::{invalid_value, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -126,12 +126,12 @@ fn parse_encryption_policy(text: &Located<String>) -> Result<EncryptionPolicy, O
 
 /// Rejects a trunk that requires encryption but has a non-TLS destination, or requires mutual TLS without a host to
 /// verify.
-pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), OperatorError> {
+pub(super) fn check_trunk(section: &Section<'_, '_>, spec: &TrunkSpec) -> Result<(), OperatorError> {
     let has_host = spec.registrar().is_some() || !spec.destinations.is_empty();
     if spec.requires_client_cert && !(has_host && spec.secure == EncryptionPolicy::Required) {
         let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
         let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
-        return Err(value_error(what, next, part.location_of("shows_certificate")));
+        return Err(value_error(what, next, section.location_of("shows_certificate")));
     }
     if spec.secure != EncryptionPolicy::Required {
         return Ok(());
@@ -151,8 +151,8 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
         Some((key, uri)) => {
             let what = format!("`secure` is \"required\", but {uri} does not use TLS");
             let next = format!("use sips:HOST or ;transport=tls in `{key}`");
-            let location = part.key_location(key).or_else(|| part.key_location("secure"));
-            let location = location.unwrap_or_else(|| part.location());
+            let location = section.key_location(key).or_else(|| section.key_location("secure"));
+            let location = location.unwrap_or_else(|| section.location());
             Err(value_error(what, next, location))
         }
     }

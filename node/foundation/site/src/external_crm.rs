@@ -4,12 +4,12 @@ use strowger_formats::table::crm::CustomerColumns;
 use strowger_model::ids::CrmName;
 use strowger_model::site::{CallLogTarget, CrmSpec, LookupSource};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::{Located, nearest};
+use strowger_platform::toml_reader::{Located, Section, nearest};
 
 use super::carrier::parse_password;
 use super::keys::SiteKey;
 use super::lookup::check_address;
-use super::read::{Part, SiteReader, check_limit, insert_unique, read_name, value_error};
+use super::read::{SiteReader, check_limit, insert_unique, read_name, value_error};
 use super::webhook::{check_signing_secret, check_url, rejection_reason};
 use super::{bind, display};
 use crate::limits;
@@ -31,8 +31,8 @@ pub(super) const CRM: &[CrmKey] = &[
         "fields",
         "{tier = \"state\"}",
         "field mapping; the example reads the customer's tier from the CRM field `state`",
-        |_, crm, part| {
-            let fields = part.named_texts("fields")?.into_iter();
+        |_, crm, section| {
+            let fields = section.named_texts("fields")?.into_iter();
             crm.fields = fields.map(|(field, crm_field)| (field.value, crm_field.value)).collect();
             Ok(())
         },
@@ -148,16 +148,16 @@ pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[CRM], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn crm(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[CRM], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.customer_lookup.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
             return Err(value_error("the external CRM has neither a lookup nor write-back", next, name.location));
         }
-        self.check_customer_lookup(&spec, &mut part)?;
+        self.check_customer_lookup(&spec, &mut section)?;
         let crm_name = CrmName::from(name.value.as_str());
-        self.read_crm_secret(&crm_name, &mut spec, &mut part)?;
+        self.read_crm_secret(&crm_name, &mut spec, &mut section)?;
         let crms = &mut self.parsed.site.crms;
         let overlaps = |other: &CrmSpec| {
             let same_client = spec.client.is_some() && spec.client == other.client;
@@ -174,18 +174,18 @@ impl SiteReader<'_> {
     }
 
     /// Rejects a `card` lookup whose fields do not map to a customer record.
-    fn check_customer_lookup(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+    fn check_customer_lookup(&self, spec: &CrmSpec, section: &mut Section<'_, '_>) -> Result<(), OperatorError> {
         let lookup = spec.customer_lookup.as_ref();
         let lookup = lookup.and_then(|name| self.parsed.site.lookups.get(name));
         let Some(lookup) = lookup else {
             return Ok(());
         };
-        let location = part.location_of("card");
+        let location = section.location_of("card");
         if lookup.from == LookupSource::Customers {
             let what = "this lookup queries the built-in CRM";
             return Err(value_error(what, "use a lookup with `url` or `line`", location));
         }
-        for (_, Located { value, location }) in part.named_texts("fields")? {
+        for (_, Located { value, location }) in section.named_texts("fields")? {
             if !lookup.fields.contains(&value) {
                 let what = format!("the lookup has no field `{value}`");
                 let known = lookup.fields.iter().map(String::as_str);
@@ -210,17 +210,17 @@ impl SiteReader<'_> {
         &mut self,
         name: &CrmName,
         spec: &mut CrmSpec,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
     ) -> Result<(), OperatorError> {
         let Some(calls) = &spec.calls else {
             return Ok(());
         };
-        let location = part.location_of("calls");
+        let location = section.location_of("calls");
         let is_url = matches!(calls, CallLogTarget::Url(_));
         if let Some((what, next)) = rejection_reason(calls.address(), spec.allow_private).filter(|_| is_url) {
             return Err(value_error(what, next, location));
         }
-        let Some(path) = part.text("secret_file")? else {
+        let Some(path) = section.text("secret_file")? else {
             let what = "`calls` requires a shared secret";
             let next = "add secret_file and configure the same secret in the CRM";
             return Err(value_error(what, next, location));

@@ -2,10 +2,11 @@
 
 use strowger_model::site::FaxSpec;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::bind;
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, insert_unique, invalid_value, parse_email_address, read_name};
+use super::read::{SiteReader, insert_unique, invalid_value, parse_email_address, read_name};
 
 type FaxKey = SiteKey<FaxSpec>;
 
@@ -52,9 +53,9 @@ pub(super) const FAX: &[FaxKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[FAX], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn fax(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[FAX], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         insert_unique(&mut self.parsed.site.faxes, "fax line", &name, spec)
     }
 }

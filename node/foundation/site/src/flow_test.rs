@@ -7,10 +7,11 @@ use strowger_model::ids::HoursName;
 use strowger_model::ivr::flow::IvrInput;
 use strowger_model::site::{Script, Target};
 use strowger_platform::operator_error::{OperatorError, code};
+use strowger_platform::toml_reader::Section;
 
 use super::bind;
 use super::keys::{SiteKey, read_into};
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{SiteReader, invalid_value};
 use crate::simulation::{
     BOT_RESULTS_HINT, SimulatedCaller, SimulatedLookup, is_dtmf_sequence, parse_bot_result, simulate,
 };
@@ -86,8 +87,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "data",
         "{verstat = \"failed\"}",
         "initial [call data](../operators/call-data.md) of the call",
-        |_, test, part| {
-            let data = part.named_texts("data")?.into_iter();
+        |_, test, section| {
+            let data = section.named_texts("data")?.into_iter();
             test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();
             Ok(())
         },
@@ -104,8 +105,8 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         },
     )
     .since(2),
-    TestKey::custom("bot_data", "{intent = \"billing\"}", "mock variables of `bot` steps", |_, test, part| {
-        let data = part.named_texts("bot_data")?.into_iter();
+    TestKey::custom("bot_data", "{intent = \"billing\"}", "mock variables of `bot` steps", |_, test, section| {
+        let data = section.named_texts("bot_data")?.into_iter();
         test.caller.bot.data = data.map(|(name, text)| (name.value, text.value)).collect();
         Ok(())
     })
@@ -130,9 +131,9 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         "found",
         "{state = \"sent\"}",
         "mock lookup results; `{}` means not found. By default, every lookup fails",
-        |_, test, part| {
-            let is_set = part.key_location("found").is_some();
-            let found = part.named_texts("found")?.into_iter();
+        |_, test, section| {
+            let is_set = section.key_location("found").is_some();
+            let found = section.named_texts("found")?.into_iter();
             let found = found.map(|(name, text)| (name.value, text.value));
             test.lookup_result = is_set.then(|| found.collect());
             Ok(())
@@ -143,16 +144,16 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
 
 impl SiteReader<'_> {
     /// Reads `[[flow_test]]`. The tests run only if the site has no errors so far, which could cause spurious failures.
-    pub(super) fn flow_tests(&mut self, parts: Vec<Part<'_, '_>>) {
+    pub(super) fn flow_tests(&mut self, sections: Vec<Section<'_, '_>>) {
         let is_valid = self.errors.is_empty();
-        for mut part in parts {
+        for mut section in sections {
             let mut test = FlowTest::default();
-            let result = read_into(&[FLOW_TEST], self, &mut part, &mut test);
+            let result = read_into(&[FLOW_TEST], self, &mut section, &mut test);
             let failure = result.ok().filter(|()| is_valid);
             let failure = failure.and_then(|()| self.run_flow_test(test));
             if let Some(what) = failure {
                 let next = "fix the IVR routing or the test's `ends`";
-                let error = OperatorError::new(code::SITE_VALUE, what, next).at(part.location());
+                let error = OperatorError::new(code::SITE_VALUE, what, next).at(section.location());
                 self.errors.add(error);
             }
         }

@@ -8,11 +8,11 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use strowger_dialplan::business_hours::day;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::hours::parse_spans;
 use super::keys::{NameKey, check};
-use super::read::{Part, SiteReader, duplicate, invalid_value, value_error};
+use super::read::{SiteReader, duplicate, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const HOLIDAY: &[NameKey] = &[
@@ -31,22 +31,22 @@ pub(super) const HOLIDAY: &[NameKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn holidays(&mut self, mut parts: Vec<Part<'_, '_>>) {
+    pub(super) fn holidays(&mut self, mut sections: Vec<Section<'_, '_>>) {
         // Read calendars last, so that explicit dates take precedence.
-        parts.sort_by_key(|part| part.key_location("file").is_some());
-        self.read_sections("holiday", parts, SiteReader::holiday);
+        sections.sort_by_key(|section| section.key_location("file").is_some());
+        self.read_sections("holiday", sections, SiteReader::holiday);
     }
 
-    fn holiday(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[HOLIDAY], self, &mut part)?;
-        let schedule = part.required("hours")?;
+    fn holiday(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[HOLIDAY], self, &mut section)?;
+        let schedule = section.required("hours")?;
         let hours = self.hours_named(&schedule)?;
-        let label = part.text("name")?.map(|name| format!(" ({})", name.value)).unwrap_or_default();
-        let spans = part.text("open")?.as_ref().map(parse_spans).transpose()?.unwrap_or_default();
-        let file = part.text("file")?;
+        let label = section.text("name")?.map(|name| format!(" ({})", name.value)).unwrap_or_default();
+        let spans = section.text("open")?.as_ref().map(parse_spans).transpose()?.unwrap_or_default();
+        let file = section.text("file")?;
         let ranges: Vec<Located<(Date, Date)>> = match &file {
             Some(file) => self.read_calendar(file)?,
-            None => part.dates("date")?.iter().map(parse_date_range).collect::<Result<_, _>>()?,
+            None => section.dates("date")?.iter().map(parse_date_range).collect::<Result<_, _>>()?,
         };
         let Some(spec) = self.parsed.site.hours.get_mut(&hours) else {
             return Ok(());

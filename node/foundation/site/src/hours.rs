@@ -8,11 +8,11 @@ use strowger_model::ids::HoursName;
 use strowger_model::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
 use strowger_model::site::AfterHoursAction;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{HoursKey, NumberKey, read_into};
 use super::night_mode::{self, NightModeKeys};
-use super::read::{Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -86,12 +86,12 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
 
 impl SiteReader<'_> {
     /// Reads `[[hours]]` and `[[holiday]]`.
-    pub(super) fn hours(&mut self, hours: Vec<Part<'_, '_>>, holidays: Vec<Part<'_, '_>>) -> Vec<NightModeKeys> {
+    pub(super) fn hours(&mut self, hours: Vec<Section<'_, '_>>, holidays: Vec<Section<'_, '_>>) -> Vec<NightModeKeys> {
         let mut night_modes = Vec::new();
         let mut names = Vec::with_capacity(hours.len());
-        for part in hours {
-            let name = part.peek("name");
-            match self.read_schedule(part, &mut night_modes) {
+        for section in hours {
+            let name = section.peek("name");
+            match self.read_schedule(section, &mut night_modes) {
                 Ok(name) => names.push(name),
                 Err(error) => self.errors.add_section_result("hours", name, Err(error)),
             }
@@ -106,13 +106,13 @@ impl SiteReader<'_> {
 
     fn read_schedule(
         &mut self,
-        mut part: Part<'_, '_>,
+        mut section: Section<'_, '_>,
         night_modes: &mut Vec<NightModeKeys>,
     ) -> Result<Located<String>, OperatorError> {
         let mut spec = HoursSpec { timezone: self.parsed.site.timezone.clone(), ..HoursSpec::default() };
-        read_into(&[HOURS], self, &mut part, &mut spec)?;
-        let name = read_name(&mut part, "name")?;
-        night_modes.extend(NightModeKeys::read(&mut part, &name.value)?);
+        read_into(&[HOURS], self, &mut section, &mut spec)?;
+        let name = read_name(&mut section, "name")?;
+        night_modes.extend(NightModeKeys::read(&mut section, &name.value)?);
         let hours = &mut self.parsed.site.hours;
         let previous = hours.insert(HoursName::from(name.value.as_str()), spec);
         previous.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))

@@ -18,11 +18,11 @@ use strowger_model::site::{
 use strowger_model::statistics::counters::Formula;
 use strowger_model::targets::metric::Metric;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::bind::Binding;
 use super::display;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 
 /// Declares one key of a section that is parsed into an `S`.
 pub(super) struct SiteKey<S: 'static> {
@@ -78,7 +78,7 @@ enum Value<S: 'static> {
     Text(ReadFn<S, Located<String>>),
     Texts(ReadFn<S, Vec<Located<String>>>),
     /// Read together with other keys, or of a type not covered above.
-    Custom(fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>),
+    Custom(fn(&mut SiteReader<'_>, &mut S, &mut Section<'_, '_>) -> Result<(), OperatorError>),
 }
 
 pub(super) type GlobalKey = SiteKey<Site>;
@@ -139,8 +139,8 @@ macro_rules! impl_enum_field {
             fn all(&self) -> Vec<&'static str> {
                 Self::ALL.map(Self::as_str).to_vec()
             }
-            fn set(&mut self, word: &str) {
-                let known = Self::ALL.into_iter().find(|variant| variant.as_str() == word);
+            fn set(&mut self, value: &str) {
+                let known = Self::ALL.into_iter().find(|variant| variant.as_str() == value);
                 *self = known.unwrap_or(*self);
             }
             fn get(&self) -> Option<&'static str> {
@@ -152,8 +152,8 @@ macro_rules! impl_enum_field {
             fn all(&self) -> Vec<&'static str> {
                 <$kind>::ALL.map(<$kind>::as_str).to_vec()
             }
-            fn set(&mut self, word: &str) {
-                *self = <$kind>::ALL.into_iter().find(|variant| variant.as_str() == word);
+            fn set(&mut self, value: &str) {
+                *self = <$kind>::ALL.into_iter().find(|variant| variant.as_str() == value);
             }
             fn get(&self) -> Option<&'static str> {
                 self.map(<$kind>::as_str)
@@ -299,7 +299,7 @@ impl<S> SiteKey<S> {
         name: &'static str,
         example: &'static str,
         description: &'static str,
-        read: fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>,
+        read: fn(&mut SiteReader<'_>, &mut S, &mut Section<'_, '_>) -> Result<(), OperatorError>,
     ) -> NeedsLevel<S> {
         Self::declare(name, example, description, Value::Custom(read))
     }
@@ -327,21 +327,26 @@ impl<S> SiteKey<S> {
         self
     }
 
-    fn read(&self, reader: &mut SiteReader<'_>, spec: &mut S, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+    fn read(
+        &self,
+        reader: &mut SiteReader<'_>,
+        spec: &mut S,
+        section: &mut Section<'_, '_>,
+    ) -> Result<(), OperatorError> {
         match &self.value {
             Value::Manual => {}
             Value::Number(range, unit, field) => {
-                if let Some(number) = part.number(self.name, range.clone())? {
+                if let Some(number) = section.number(self.name, range.clone())? {
                     field(spec).set(number.value * unit);
                 }
             }
             Value::Flag(field) => {
-                if let Some(flag) = part.flag(self.name)? {
+                if let Some(flag) = section.flag(self.name)? {
                     *field(spec) = flag;
                 }
             }
             Value::Enum(field) => {
-                if let Some(text) = part.text(self.name)? {
+                if let Some(text) = section.text(self.name)? {
                     let field = field(spec);
                     let expected = format!("a valid value for `{}`", self.name);
                     let choice = one_of(&text, &expected, &field.all(), |choice| choice)?;
@@ -349,22 +354,22 @@ impl<S> SiteKey<S> {
                 }
             }
             Value::Audio(field) => {
-                if let Some(text) = part.text(self.name)? {
+                if let Some(text) = section.text(self.name)? {
                     *field(spec) = Some(reader.audio(&text)?);
                 }
             }
-            Value::Bound(field) => (field(spec).read)(reader, part, self.name)?,
+            Value::Bound(field) => (field(spec).read)(reader, section, self.name)?,
             Value::Text(read) => {
-                if let Some(text) = part.text(self.name)? {
+                if let Some(text) = section.text(self.name)? {
                     read(reader, spec, text)?;
                 }
             }
             Value::Texts(read) => {
-                if let Some(texts) = part.texts(self.name)? {
+                if let Some(texts) = section.texts(self.name)? {
                     read(reader, spec, texts)?;
                 }
             }
-            Value::Custom(read) => read(reader, spec, part)?,
+            Value::Custom(read) => read(reader, spec, section)?,
         }
         Ok(())
     }
@@ -457,9 +462,9 @@ pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], spec: 
 pub(super) fn check<S>(
     keys: &[&[SiteKey<S>]],
     reader: &mut SiteReader<'_>,
-    part: &mut Part<'_, '_>,
+    section: &mut Section<'_, '_>,
 ) -> Result<(), OperatorError> {
-    key_errors(keys, reader, part).into_iter().next().map_or(Ok(()), Err)
+    key_errors(keys, reader, section).into_iter().next().map_or(Ok(()), Err)
 }
 
 /// The presence constraints of a [`SiteKey`]. It is not generic, so the checks are compiled once rather than per
@@ -510,24 +515,28 @@ pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec
 }
 
 /// Returns all errors that [`check`] looks for, and records the key with the highest feature level so far.
-fn key_errors<S>(keys: &[&[SiteKey<S>]], reader: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
+fn key_errors<S>(
+    keys: &[&[SiteKey<S>]],
+    reader: &mut SiteReader<'_>,
+    section: &mut Section<'_, '_>,
+) -> Vec<OperatorError> {
     let rules = rules(keys);
-    record_newest_key(&rules, part, &mut reader.parsed.newest_key);
-    rule_violations(&rules, part)
+    record_newest_key(&rules, section, &mut reader.parsed.newest_key);
+    rule_violations(&rules, section)
 }
 
-fn record_newest_key(rules: &[Rule], part: &Part<'_, '_>, newest: &mut Option<NewestKey>) {
+fn record_newest_key(rules: &[Rule], section: &Section<'_, '_>, newest: &mut Option<NewestKey>) {
     for &Rule { name, level, .. } in rules {
         if newest.as_ref().is_none_or(|newest| newest.level < level)
-            && let Some(location) = part.key_location(name)
+            && let Some(location) = section.key_location(name)
         {
             *newest = Some(NewestKey { name, level, location });
         }
     }
 }
 
-fn rule_violations(rules: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
-    let mut errors = part.unknown_keys(rules.iter().map(|key| key.name));
+fn rule_violations(rules: &[Rule], section: &mut Section<'_, '_>) -> Vec<OperatorError> {
+    let mut errors = section.unknown_keys(rules.iter().map(|key| key.name));
     let example = |name: &str| {
         let rule = rules.iter().find(|key| key.name == name);
         format!("{name} = {}", rule.map_or("…", |key| key.example))
@@ -536,24 +545,24 @@ fn rule_violations(rules: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError
         errors.push(value_error(what, next, location));
     };
     for key in rules {
-        let (name, section) = (key.name, part.name());
-        let key_location = part.key_location(name);
+        let (name, section_name) = (key.name, section.name());
+        let key_location = section.key_location(name);
         let choices = alternative_chain(rules, key);
-        let chosen = choices.iter().filter(|choice| part.key_location(choice).is_some());
+        let chosen = choices.iter().filter(|choice| section.key_location(choice).is_some());
         if choices.len() > 1 && chosen.count() != 1 {
             let names: Vec<String> = choices.iter().map(|choice| format!("`{choice}`")).collect();
             let examples: Vec<String> = choices.iter().map(|choice| example(choice)).collect();
-            let what = format!("{section} requires either {}", names.join(" or "));
+            let what = format!("{section_name} requires either {}", names.join(" or "));
             let next = format!("set {}", examples.join(" or "));
-            report(what, next, part.location());
+            report(what, next, section.location());
         }
         match (key_location, key.requires) {
             (None, _) if key.is_required => {
-                let what = format!("{section} is missing `{name}`");
-                report(what, format!("add {}", example(name)), part.location());
+                let what = format!("{section_name} is missing `{name}`");
+                report(what, format!("add {}", example(name)), section.location());
             }
-            (Some(location), Some(other)) if part.key_location(other).is_none() => {
-                let what = format!("`{name}` in {section} requires `{other}`");
+            (Some(location), Some(other)) if section.key_location(other).is_none() => {
+                let what = format!("`{name}` in {section_name} requires `{other}`");
                 report(what, format!("add {}", example(other)), location);
             }
             _ => {}
@@ -567,16 +576,16 @@ fn rule_violations(rules: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError
 pub(super) fn read_into<S>(
     keys: &[&[SiteKey<S>]],
     reader: &mut SiteReader<'_>,
-    part: &mut Part<'_, '_>,
+    section: &mut Section<'_, '_>,
     spec: &mut S,
 ) -> Result<(), OperatorError> {
     let mut first = None;
-    for error in key_errors(keys, reader, part) {
+    for error in key_errors(keys, reader, section) {
         first.get_or_insert_with(|| error.clone());
         reader.errors.add(error);
     }
     for key in keys.iter().copied().flatten() {
-        if let Err(error) = key.read(reader, spec, part) {
+        if let Err(error) = key.read(reader, spec, section) {
             first.get_or_insert_with(|| error.clone());
             reader.errors.add(error);
         }
@@ -589,10 +598,10 @@ impl SiteReader<'_> {
     pub(super) fn read_keys<S: Default>(
         &mut self,
         keys: &[&[SiteKey<S>]],
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
     ) -> Result<S, OperatorError> {
         let mut spec = S::default();
-        read_into(keys, self, part, &mut spec)?;
+        read_into(keys, self, section, &mut spec)?;
         Ok(spec)
     }
 

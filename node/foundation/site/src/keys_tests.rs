@@ -50,8 +50,8 @@ fn every_key_change_appears_in_the_diff() {
                 let number: u64 = number.parse().ok()?;
                 Some([number + 1, number - 1].map(|number| format!("{key} = {number}")))
             });
-            let is_silent = changes.is_empty();
-            for changed in number.iter().flatten().filter(|_| is_silent) {
+            let is_diff_empty = changes.is_empty();
+            for changed in number.iter().flatten().filter(|_| is_diff_empty) {
                 let mut modified = lines.clone();
                 modified[first] = changed;
                 if let Ok(other) = site(&modified) {

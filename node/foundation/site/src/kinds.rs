@@ -7,12 +7,11 @@ use strowger_model::crm::{FieldSpec, FieldType, KindSpec, customer};
 use strowger_model::ids::KindName;
 use strowger_model::site::Site;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{SiteKey, non_default_values};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, too_many,
-    value_error,
+    SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, too_many, value_error,
 };
 use super::{bind, display};
 use crate::limits;
@@ -124,8 +123,8 @@ pub(super) const KIND: &[KindKey] = &[
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
         "custom fields, each with the keys of `[[field]]`. Every record also has `id`, `customer` and `client`",
-        |reader, kind, part| {
-            kind.fields = reader.kind_fields(part)?;
+        |reader, kind, section| {
+            kind.fields = reader.kind_fields(section)?;
             Ok(())
         },
     )
@@ -210,8 +209,8 @@ fn field_summary(field: &FieldSpec) -> String {
 }
 
 /// Reads `name`, which must be a valid formula identifier.
-pub(super) fn read_identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, OperatorError> {
-    let name = read_name(part, "name")?;
+pub(super) fn read_identifier(section: &mut Section<'_, '_>) -> Result<Located<String>, OperatorError> {
+    let name = read_name(section, "name")?;
     let is_identifier_char = |c: char| c.is_alphanumeric() || c == '_';
     let starts_with_letter = name.value.starts_with(char::is_alphabetic);
     if !starts_with_letter || !name.value.chars().all(is_identifier_char) {
@@ -245,9 +244,9 @@ impl SiteReader<'_> {
 
     pub(super) fn fields_and_kinds(
         &mut self,
-        fields: Vec<Part<'_, '_>>,
-        kinds: Vec<Part<'_, '_>>,
-        cases: Vec<Part<'_, '_>>,
+        fields: Vec<Section<'_, '_>>,
+        kinds: Vec<Section<'_, '_>>,
+        cases: Vec<Section<'_, '_>>,
     ) {
         self.read_sections("kind", kinds, SiteReader::kind);
         self.read_sections("field", fields, SiteReader::field);
@@ -261,8 +260,8 @@ impl SiteReader<'_> {
         }
     }
 
-    fn field(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (name, field) = self.field_spec(&mut part, &customer::BUILT_IN_FIELDS)?;
+    fn field(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let (name, field) = self.field_spec(&mut section, &customer::BUILT_IN_FIELDS)?;
         let canonical = customer_column(&name.value);
         if canonical != name.value {
             // Imports treat this name as an alias of another column, so they would never populate the field.
@@ -278,9 +277,9 @@ impl SiteReader<'_> {
         check_field_count(fields, &name)
     }
 
-    fn kind(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let declared = self.read_keys(&[KIND], &mut part)?;
-        let name = read_identifier(&mut part)?;
+    fn kind(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let declared = self.read_keys(&[KIND], &mut section)?;
+        let name = read_identifier(&mut section)?;
         if RESERVED_KIND_NAMES.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
             let next = "use another name, such as repair";
             return Err(invalid_value(&name, "allowed as a record type name", next));
@@ -304,10 +303,10 @@ impl SiteReader<'_> {
         insert_unique(kinds, "record type", &name, spec)
     }
 
-    fn kind_fields(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
+    fn kind_fields(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
         let mut fields: Vec<FieldSpec> = Vec::new();
-        for mut part in part.sections("fields")? {
-            let (name, field) = self.field_spec(&mut part, &record::BUILT_IN_FIELDS)?;
+        for mut section in section.sections("fields")? {
+            let (name, field) = self.field_spec(&mut section, &record::BUILT_IN_FIELDS)?;
             if fields.iter().any(|existing| existing.name == name.value) {
                 return Err(duplicate("field", &name));
             }
@@ -319,13 +318,13 @@ impl SiteReader<'_> {
     /// Reads a field, and its name with source location. `built_in` lists the predefined fields, whose types are fixed.
     pub(super) fn field_spec(
         &mut self,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
         built_in: &[&str],
     ) -> Result<(Located<String>, FieldSpec), OperatorError> {
-        let mut field = self.read_keys(&[FIELD], part)?;
-        let name = read_identifier(part)?;
+        let mut field = self.read_keys(&[FIELD], section)?;
+        let name = read_identifier(section)?;
         let fail = |what: String, next: &str| {
-            let location = part.location_of("form");
+            let location = section.location_of("form");
             Err(value_error(what, next, location))
         };
         if built_in.contains(&name.value.as_str()) && field.field_type != FieldType::Text {

@@ -6,12 +6,12 @@ use strowger_model::targets::canary::CanarySpec;
 use strowger_model::targets::metric::{Driver, Metric};
 use strowger_model::targets::{TargetSpec, percent_text};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, parse_email_address, read_name,
-    too_many, value_error,
+    SiteReader, check_limit, check_reference, insert_unique, invalid_value, parse_email_address, read_name, too_many,
+    value_error,
 };
 use super::{bind, display};
 
@@ -32,8 +32,8 @@ pub(super) const TARGET: &[TargetKey] = &[
         "percent",
         "5",
         "the goal, with up to one decimal: a maximum for abandonment, otherwise a minimum",
-        |_, spec, part| {
-            spec.goal.permille = part.permille("percent")?.unwrap_or_default();
+        |_, spec, section| {
+            spec.goal.permille = section.permille("percent")?.unwrap_or_default();
             Ok(())
         },
     )
@@ -124,18 +124,18 @@ pub(super) const CANARY: &[CanaryKey] = &[
 
 impl SiteReader<'_> {
     /// Reads `[[target]]`, after the queues.
-    pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[TARGET], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn kpi_target(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[TARGET], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let targets = &mut self.parsed.site.targets;
         check_limit(targets.len(), TARGETS, "targets", &name.location)?;
         insert_unique(targets, "target", &name, spec)
     }
 
     /// Reads `[[canary]]`, after the targets and before the check for routing loops.
-    pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[CANARY], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn canary(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[CANARY], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let invalid =
             |what: &str, next: &str| Err(value_error(format!("canary {} {what}", name.value), next, &name.location));
         if spec.baseline == spec.candidate {

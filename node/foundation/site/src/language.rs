@@ -17,10 +17,10 @@ use strowger_model::ivr::announcement::Language;
 use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
 use strowger_model::ivr::spoken_value::ValueKind;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{NameKey, check};
-use super::read::{Part, SiteReader, duplicate, invalid_value, value_error};
+use super::read::{SiteReader, duplicate, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const LANGUAGE: &[NameKey] = &[
@@ -86,9 +86,9 @@ pub(super) fn built_in_prompt_sets() -> BTreeMap<String, Rc<PromptSetSource>> {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn language(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[LANGUAGE], self, &mut part)?;
-        let (name, dir) = (part.required("name")?, part.required("words")?);
+    pub(super) fn language(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[LANGUAGE], self, &mut section)?;
+        let (name, dir) = (section.required("name")?, section.required("words")?);
         let is_code = |name: &str| name.bytes().all(|byte| byte.is_ascii_lowercase());
         if !(2..=3).contains(&name.value.len()) || !is_code(&name.value) {
             return Err(invalid_value(&name, "a valid language code", "use two or three letters such as \"fr\""));
@@ -103,7 +103,7 @@ impl SiteReader<'_> {
             rules: self.read_language_file(&dir, "rules")?,
             words: self.read_language_file(&dir, "words")?,
             examples: self.read_language_file(&dir, "said")?,
-            voice: part.text("voice")?.map(super::tts::parse_voice_name).transpose()?,
+            voice: section.text("voice")?.map(super::tts::parse_voice_name).transpose()?,
             path: Some(dir.value),
         };
         PromptSet::parse(&source.files()).map_err(|error| source.error(&error))?;

@@ -42,7 +42,7 @@ pub const FLOW_STEPS_MAX: usize = 64;
 pub const LOOKUPS_MAX: usize = 16;
 
 /// Secure DTMF inputs that agents can request, per site. Agents select one with a single digit.
-pub const SECRETS_MAX: usize = 9;
+pub const SECURE_DTMF_INPUTS_MAX: usize = 9;
 
 /// Size of a CA bundle, which is stored in the site.
 pub const CA_BUNDLE_BYTES_MAX: usize = 16 << 10;
@@ -148,7 +148,7 @@ pub const FAQ_MAX: usize = 10_000;
 pub const FAQ_BYTES_MAX: usize = 8 << 20;
 
 /// Length of a screen pop URL.
-pub const POP_BYTES_MAX: usize = 1_000;
+pub const POP_URL_BYTES_MAX: usize = 1_000;
 
 pub const CLIENTS_MAX: usize = 1_000;
 

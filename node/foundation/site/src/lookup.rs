@@ -9,12 +9,12 @@ use strowger_model::site::{LookupSource, LookupSpec};
 use strowger_platform::http_client::parse_ca_certificates;
 use strowger_platform::lookup::http::KEY_PLACEHOLDER;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::credential::parse_api_token;
 use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, validate_name,
+    SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, validate_name,
     value_error,
 };
 use super::{bind, display};
@@ -196,12 +196,12 @@ impl SiteReader<'_> {
     /// Stores the `secret_file` of a lookup or CRM sync under `name`. Returns whether a secret is configured.
     pub(super) fn read_source_secret(
         &mut self,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
         name: LookupName,
         is_cleartext: bool,
     ) -> Result<bool, OperatorError> {
-        let Some(path) = part.text("secret_file")? else {
-            return part.key_location("line").map_or(Ok(false), |location| {
+        let Some(path) = section.text("secret_file")? else {
+            return section.key_location("line").map_or(Ok(false), |location| {
                 let next = "add secret_file and configure the same secret on the server";
                 Err(value_error("`line` requires a shared secret", next, location))
             });
@@ -215,18 +215,18 @@ impl SiteReader<'_> {
         Ok(true)
     }
 
-    pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[LOOKUP], &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        let remote_keys = ["secret_file", "ca_file"].map(|key| part.key_location(key));
+    pub(super) fn lookup(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[LOOKUP], &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        let remote_keys = ["secret_file", "ca_file"].map(|key| section.key_location(key));
         if let Some(location) = remote_keys.into_iter().flatten().next()
             && spec.from == LookupSource::Customers
         {
             let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
             return Err(value_error(what, "remove it, or use `url` or `line`", location));
         }
-        let is_exposed = matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url));
-        spec.has_secret = self.read_source_secret(&mut part, name.value.as_str().into(), is_exposed)?;
+        let is_cleartext_url = matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url));
+        spec.has_secret = self.read_source_secret(&mut section, name.value.as_str().into(), is_cleartext_url)?;
         let lookups = &mut self.parsed.site.lookups;
         check_limit(lookups.len(), limits::LOOKUPS_MAX, "lookups", &name.location)?;
         insert_unique(lookups, "lookup", &name, spec)

@@ -4,10 +4,10 @@ use strowger_model::ids::Extension;
 use strowger_model::site::{Callback, MailboxOwner, MailboxSpec};
 use strowger_model::voicemail::pin::PIN_LENGTH;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{GlobalKey, SiteKey, read_into};
-use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, parse_email_address, value_error};
+use super::read::{SiteReader, duplicate, expand_names, invalid_value, parse_email_address, value_error};
 use super::{bind, display, range};
 use crate::limits;
 
@@ -125,19 +125,19 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
 
 /// The mailbox names that a section defines. They are collected up front so that sections that are parsed earlier can
 /// refer to them.
-pub(super) fn names_of(part: &Part<'_, '_>) -> Vec<String> {
-    let extensions = part.peek("extension").map(range::expand);
+pub(super) fn names_of(section: &Section<'_, '_>) -> Vec<String> {
+    let extensions = section.peek("extension").map(range::expand);
     let extensions = extensions.and_then(Result::ok).unwrap_or_default();
-    let queue = part.peek("queue").map(str::to_owned);
+    let queue = section.peek("queue").map(str::to_owned);
     extensions.into_iter().chain(queue).collect()
 }
 
 impl SiteReader<'_> {
-    pub(super) fn mailbox(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+    pub(super) fn mailbox(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = MailboxSpec::for_owner(MailboxOwner::Extension(Extension::from("")));
-        read_into(&[MAILBOX], self, &mut part, &mut spec)?;
-        let location = part.location();
-        for owner in self.read_mailbox_owners(&mut part)? {
+        read_into(&[MAILBOX], self, &mut section, &mut spec)?;
+        let location = section.location();
+        for owner in self.read_mailbox_owners(&mut section)? {
             let mailbox = owner.mailbox();
             let name = Located { value: mailbox.to_string(), location: location.clone() };
             let email = spec.email.as_ref();
@@ -162,14 +162,14 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    fn read_mailbox_owners(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<MailboxOwner>, OperatorError> {
+    fn read_mailbox_owners(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<MailboxOwner>, OperatorError> {
         let mut owners = Vec::new();
-        if let Some(text) = part.text("extension")? {
+        if let Some(text) = section.text("extension")? {
             for name in expand_names(&text)? {
                 let extension = self.extension_named(&name, &text.location)?;
                 owners.push(MailboxOwner::Extension(extension));
             }
-        } else if let Some(text) = part.text("queue")? {
+        } else if let Some(text) = section.text("queue")? {
             let queue = self.queue_named(&text.value, &text.location)?;
             // Agents call back the people who leave a message, so the queue needs a callback rule even if it offers no
             // callback to waiting callers.

@@ -6,9 +6,8 @@ use std::str::FromStr;
 use strowger_dialplan::numbering;
 use strowger_platform::mail_server;
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::{Located, nearest};
+use strowger_platform::toml_reader::{Located, Section, nearest};
 
-use super::read::Part;
 use super::{range, typos};
 use crate::limits;
 
@@ -21,8 +20,8 @@ pub(super) fn expand_names(text: &Located<String>) -> Result<Vec<String>, Operat
     })
 }
 
-pub(super) fn read_name(part: &mut Part<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
-    let name = part.required(key)?;
+pub(super) fn read_name(section: &mut Section<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
+    let name = section.required(key)?;
     validate_name(&name)?;
     Ok(name)
 }
@@ -36,8 +35,8 @@ pub(super) fn normalize_number(text: Located<String>) -> Result<Located<String>,
 }
 
 /// Reads a display label, which is not an identifier and may contain spaces and punctuation.
-pub(super) fn read_label(part: &mut Part<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
-    let label = part.required(key)?;
+pub(super) fn read_label(section: &mut Section<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
+    let label = section.required(key)?;
     bounded_line(label.clone(), limits::NAME_CHARS_MAX).map(|_| label)
 }
 

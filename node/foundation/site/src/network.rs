@@ -4,10 +4,10 @@ use std::net::IpAddr;
 
 use strowger_model::site::{NetworkSpec, Site};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{SiteKey, TrunkKey};
-use super::read::{Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error};
+use super::read::{SiteReader, check_reference, duplicate, parse_value, read_name, value_error};
 use super::{display, sources};
 
 type NetworkKey = SiteKey<NetworkSpec>;
@@ -85,9 +85,9 @@ fn parse_unassigned_address(site: &Site, text: &Located<String>) -> Result<IpAdd
 }
 
 impl SiteReader<'_> {
-    pub(super) fn network(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[NETWORK], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn network(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[NETWORK], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.addresses.is_empty() {
             let what = format!("network {} has no addresses", name.value);
             return Err(value_error(what, "list its service addresses in `addresses`", &name.location));

@@ -3,10 +3,10 @@
 use strowger_model::ids::{Extension, HoursName};
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{HoursKey, one_of};
-use super::read::{Part, SiteReader, value_error};
+use super::read::{SiteReader, value_error};
 use super::{bind, codes, display, paging, range};
 
 pub(super) const CODE: HoursKey = HoursKey::bound(
@@ -51,9 +51,9 @@ pub(super) struct NightModeKeys {
 }
 
 impl NightModeKeys {
-    pub(super) fn read(part: &mut Part<'_, '_>, hours: &str) -> Result<Option<Self>, OperatorError> {
-        let extensions = part.texts("night_extensions")?.unwrap_or_default();
-        let code = part.text("night_code")?.filter(|code| !code.value.is_empty());
+    pub(super) fn read(section: &mut Section<'_, '_>, hours: &str) -> Result<Option<Self>, OperatorError> {
+        let extensions = section.texts("night_extensions")?.unwrap_or_default();
+        let code = section.text("night_code")?.filter(|code| !code.value.is_empty());
         Ok(code.map(|code| Self { hours: hours.into(), code, extensions }))
     }
 }

@@ -7,10 +7,10 @@ use strowger_model::limits::PAGE_MEMBERS;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::site::PageSpec;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{ExtensionKey, SiteKey};
-use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error};
+use super::read::{SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error};
 use super::{display, emergency};
 
 type PageKey = SiteKey<PageSpec>;
@@ -41,8 +41,8 @@ pub(super) const INTERCOM: ExtensionKey = ExtensionKey::custom(
     "intercom",
     "true",
     "whether intercom calls to it request auto-answer; otherwise they ring",
-    |_, extension, part| {
-        extension.no_intercom = part.flag("intercom")? == Some(false);
+    |_, extension, section| {
+        extension.no_intercom = section.flag("intercom")? == Some(false);
         Ok(())
     },
 )
@@ -64,13 +64,13 @@ pub(super) fn resolve_extensions(
 
 impl SiteReader<'_> {
     /// Reads `[[page]]`, after all other sections that define numbers.
-    pub(super) fn paging_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[PAGE], &mut part)?;
-        let number = normalize_number(part.required("number")?)?;
+    pub(super) fn paging_group(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[PAGE], &mut section)?;
+        let number = normalize_number(section.required("number")?)?;
         validate_name(&number)?;
         let (site, digits) = (&mut self.parsed.site, number.value.as_str());
         emergency::check_conflict(site, &number)?;
-        let uses = [
+        let conflicts = [
             ("paging group", site.pages.contains_key(digits)),
             ("feature code", FeatureCode::for_site(site, digits).is_some()),
             ("extension", site.extensions.contains_key(&Extension::from(digits))),
@@ -78,7 +78,7 @@ impl SiteReader<'_> {
             ("parking slot", site.is_parking(digits)),
             ("conference room", site.room_at(digits).is_some()),
         ];
-        if let Some((kind, _)) = uses.into_iter().find(|(_, is_taken)| *is_taken) {
+        if let Some((kind, _)) = conflicts.into_iter().find(|(_, is_taken)| *is_taken) {
             return Err(duplicate(kind, &number));
         }
         if !(1..=PAGE_MEMBERS).contains(&spec.members.len()) {

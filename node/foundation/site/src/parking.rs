@@ -2,9 +2,10 @@
 
 use strowger_model::ids::Extension;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::ParkKey;
-use super::read::{Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name};
+use super::read::{SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name};
 use super::{display, emergency};
 use crate::limits;
 
@@ -52,9 +53,9 @@ pub(super) const PARK: &[ParkKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn park(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[PARK], &mut part)?;
-        let range = part.required("range")?;
+    pub(super) fn park(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[PARK], &mut section)?;
+        let range = section.required("range")?;
         for value in expand_names(&range)? {
             let slot = range.with_value(value);
             validate_name(&slot)?;

@@ -3,11 +3,11 @@
 use strowger_model::conversation::Medium;
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::call_limits::{format_amount, parse_money};
 use super::keys::{GlobalKey, SiteKey};
-use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
+use super::read::{SiteReader, check_reference, invalid_value, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -92,8 +92,8 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "price",
         "[{per = \"call\", amount = \"0.80\"}, {per = \"month\", amount = \"500\"}]",
         "prices billed to the client; see below",
-        |reader, client, part| {
-            client.prices = reader.read_prices(part)?;
+        |reader, client, section| {
+            client.prices = reader.read_prices(section)?;
             Ok(())
         },
     )
@@ -159,17 +159,17 @@ fn format_price(price: &PriceSpec) -> String {
 }
 
 impl SiteReader<'_> {
-    fn read_prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
-        let sections = part.sections("price")?;
+    fn read_prices(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
+        let sections = section.sections("price")?;
         if sections.len() > limits::PRICES_MAX {
             let what = format!("a client has {} prices", sections.len());
             let next = format!("use at most {}", limits::PRICES_MAX);
-            return Err(value_error(what, next, part.location()));
+            return Err(value_error(what, next, section.location()));
         }
         let mut prices: Vec<PriceSpec> = Vec::with_capacity(sections.len());
-        for section in sections {
-            let location = section.location();
-            let price = self.read_price(section)?;
+        for entry in sections {
+            let location = entry.location();
+            let price = self.read_price(entry)?;
             if prices.iter().any(|other| other.per == price.per) {
                 let what = format!("duplicate price for {}", format_price(&price));
                 let error = OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them");
@@ -180,17 +180,17 @@ impl SiteReader<'_> {
         Ok(prices)
     }
 
-    fn read_price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
-        let price = self.read_keys(&[PRICE], &mut part)?;
-        let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
-        let name = part.peek("name").map(str::to_owned);
+    fn read_price(&mut self, mut section: Section<'_, '_>) -> Result<PriceSpec, OperatorError> {
+        let price = self.read_keys(&[PRICE], &mut section)?;
+        let fail = |what: &str, next: &str| Err(value_error(what, next, section.location()));
+        let name = section.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {
                 return fail("a per-outcome price requires `name`", "add name = \"order\"");
             }
             (PricedUnit::Outcome(_), Some(name)) => {
                 // Outcomes are read later.
-                self.priced_outcomes.push(Located { value: name.clone(), location: part.location() });
+                self.priced_outcomes.push(Located { value: name.clone(), location: section.location() });
                 PricedUnit::Outcome(name)
             }
             (_, Some(_)) => {

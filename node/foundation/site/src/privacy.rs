@@ -2,9 +2,10 @@
 
 use strowger_model::site::Privacy;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader};
+use super::read::SiteReader;
 
 type PrivacyKey = SiteKey<Privacy>;
 
@@ -34,8 +35,8 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        self.parsed.site.privacy = self.read_keys(&[PRIVACY], &mut part)?;
+    pub(super) fn privacy(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        self.parsed.site.privacy = self.read_keys(&[PRIVACY], &mut section)?;
         Ok(())
     }
 }

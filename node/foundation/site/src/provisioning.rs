@@ -4,11 +4,11 @@ use strowger_model::ids::BlobId;
 use strowger_model::limits::PHONE_BLF_KEYS;
 use strowger_model::site::{PhoneModel, Target};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::display;
 use super::keys::{NameKey, ProvisioningKey, read_into};
-use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::sources::parse_network;
 use crate::limits;
 use crate::phones::models::{MODELS, Model, built_in};
@@ -67,24 +67,24 @@ pub(super) const PHONE_MODEL: &[NameKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[PROVISIONING], &mut part)?;
+    pub(super) fn provisioning(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[PROVISIONING], &mut section)?;
         let provisioning = &mut self.parsed.site.provisioning;
         (provisioning.networks, provisioning.blf_keys) = (spec.networks, spec.blf_keys);
         provisioning.has_phonebook = spec.has_phonebook;
         Ok(())
     }
 
-    pub(super) fn phone_model(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        read_into(&[PHONE_MODEL], self, &mut part, &mut ())?;
-        let name = read_name(&mut part, "name")?;
-        let like = part.required("like")?;
+    pub(super) fn phone_model(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        read_into(&[PHONE_MODEL], self, &mut section, &mut ())?;
+        let name = read_name(&mut section, "name")?;
+        let like = section.required("like")?;
         let Some(model) = built_in(&like.value) else {
             let names: Vec<&str> = MODELS.iter().map(|model| model.name).collect();
             let next = format!("use one of {}", names.join(", "));
             return Err(invalid_value(&like, "a built-in model", &next));
         };
-        let template = part.required("template")?;
+        let template = section.required("template")?;
         let custom = PhoneModel { like: like.value, template: self.store_template(&template, model)? };
         insert_unique(&mut self.parsed.site.provisioning.models, "phone model", &name, custom)
     }

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::global::unusable_reason;
 use super::keys::PublicKey;
-use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
+use super::read::{SiteReader, invalid_value, parse_value, value_error};
 use super::sources::parse_network;
 use super::{bind, display};
 
@@ -62,14 +62,14 @@ fn parse_public_address(text: &Located<String>, service_addresses: &[IpAddr]) ->
 }
 
 impl SiteReader<'_> {
-    pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let public = self.read_keys(&[PUBLIC], &mut part)?;
+    pub(super) fn public(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let public = self.read_keys(&[PUBLIC], &mut section)?;
         let address = public.address;
         if let Some(network) = public.local_networks.iter().find(|local| local.contains(&address)) {
             let what = format!("public address {address} is in the local network {network}");
             let next = "use the address that carriers see, or change `inside`";
-            let location = part.key_location("inside").or_else(|| part.key_location("address"));
-            let location = location.unwrap_or_else(|| part.location());
+            let location = section.key_location("inside").or_else(|| section.key_location("address"));
+            let location = location.unwrap_or_else(|| section.location());
             return Err(value_error(what, next, location));
         }
         self.parsed.site.public = Some(public);

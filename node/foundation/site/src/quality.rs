@@ -9,11 +9,11 @@ use strowger_model::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
 use strowger_model::quality::review::VOICE;
 use strowger_model::quality::scorecard::{Criterion, SamplingRule, Scorecard};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{SiteKey, non_default_values, one_of};
 use super::naming::{check_reference, duplicate, value_error};
-use super::read::{Part, SiteReader, check_limit, insert_unique, read_name};
+use super::read::{SiteReader, check_limit, insert_unique, read_name};
 use super::{bind, display};
 
 type ScorecardKey = SiteKey<Scorecard>;
@@ -49,8 +49,8 @@ pub(super) const SCORECARD: &[ScorecardKey] =
             "criteria",
             "[{name = \"solution\", weight = 3, scale = 5}, {name = \"identity\", critical = true}]",
             "1 to 50 questions; see below",
-            |reader, scorecard, part| {
-                scorecard.criteria = reader.criteria(part)?;
+            |reader, scorecard, section| {
+                scorecard.criteria = reader.criteria(section)?;
                 Ok(())
             },
         )
@@ -165,31 +165,31 @@ fn short_text(text: Located<String>) -> Result<String, OperatorError> {
     Ok(text.value)
 }
 
-/// Checks that each name references an object of `section`.
+/// Checks that each name references an object of this `kind`.
 fn resolve_names<'k, T: Ord + From<String>>(
-    section: &str,
+    kind: &str,
     texts: Vec<Located<String>>,
     names: impl Iterator<Item = &'k str> + Clone,
 ) -> Result<BTreeSet<T>, OperatorError> {
     for text in &texts {
-        check_reference(section, &text.value, &text.location, names.clone())?;
+        check_reference(kind, &text.value, &text.location, names.clone())?;
     }
     Ok(texts.into_iter().map(|text| T::from(text.value)).collect())
 }
 
 impl SiteReader<'_> {
-    pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let scorecard = self.read_keys(&[SCORECARD], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn scorecard(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let scorecard = self.read_keys(&[SCORECARD], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         insert_unique(&mut self.parsed.site.quality.scorecards, "scorecard", &name, scorecard)
     }
 
-    fn criteria(&mut self, scorecard: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
+    fn criteria(&mut self, scorecard: &mut Section<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
         let mut criteria: Vec<Criterion> = Vec::new();
-        for mut part in scorecard.sections("criteria")? {
-            check_limit(criteria.len(), SCORECARD_CRITERIA, "criteria", &part.location())?;
-            let mut criterion = self.read_keys(&[CRITERION], &mut part)?;
-            let name = read_name(&mut part, "name")?;
+        for mut section in scorecard.sections("criteria")? {
+            check_limit(criteria.len(), SCORECARD_CRITERIA, "criteria", &section.location())?;
+            let mut criterion = self.read_keys(&[CRITERION], &mut section)?;
+            let name = read_name(&mut section, "name")?;
             if criteria.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("criterion", &name));
             }
@@ -210,15 +210,15 @@ impl SiteReader<'_> {
         Ok(text.value.clone())
     }
 
-    pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let rule = self.read_keys(&[SAMPLING], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn sampling(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let rule = self.read_keys(&[SAMPLING], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let site = &mut self.parsed.site;
         if let Some(scorecard) = site.quality.scorecards.get(&rule.scorecard)
             && let Some(queue) = rule.queues.iter().find(|queue| !scorecard.applies_to(site.client_of_queue(queue)))
         {
             let what = format!("queue {queue} does not belong to the client of scorecard {}", rule.scorecard);
-            return Err(value_error(what, "remove the queue, or use a shared scorecard", part.location()));
+            return Err(value_error(what, "remove the queue, or use a shared scorecard", section.location()));
         }
         insert_unique(&mut site.quality.sampling, "sampling rule", &name, rule)
     }

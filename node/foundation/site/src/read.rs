@@ -27,8 +27,6 @@ use super::{
 };
 use crate::limits;
 
-pub(super) type Part<'d, 't> = Section<'d, 't>;
-
 pub(super) const CLUSTER: &[GlobalKey] = &[
     GlobalKey::texts(
         "service_addresses",
@@ -55,7 +53,7 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
         "preferred_zones",
         "{\"192.0.2.10\" = \"north\"}",
         "the [zone](../operators/zones.md) to which a service address fails back",
-        |_, site, part| super::zones::read(site, part),
+        |_, site, section| super::zones::read(site, section),
     )
     .since(3)
     .display_with(|site| {
@@ -141,7 +139,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
     MONITORING,
     recording::DAYS,
     recording::NOTICE,
-    recording::REFUSE_KEY,
+    recording::OPT_OUT_KEY,
     mailbox::DAYS,
     mailbox::OPERATOR,
     encryption::ORIGINS,
@@ -206,8 +204,8 @@ super::paging::INTERCOM,
         "call_waiting",
         "true",
         "call waiting. When off, a second call gets busy or follows call forwarding on busy",
-        |_, extension, part| {
-            if let Some(is_enabled) = part.flag("call_waiting")? {
+        |_, extension, section| {
+            if let Some(is_enabled) = section.flag("call_waiting")? {
                 extension.one_call = !is_enabled;
             }
             Ok(())
@@ -328,7 +326,7 @@ pub(super) struct SiteReader<'a> {
 /// Reads a whole site, continuing past errors. A misspelt section name is reported alone, without the unknown-reference
 /// errors that it would cause.
 pub(super) fn read_site(
-    mut root: Part<'_, '_>,
+    mut root: Section<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
     imported: &import::ImportedExtensions,
     synthesizer: &dyn Synthesizer,
@@ -336,35 +334,35 @@ pub(super) fn read_site(
     let location = root.location();
     let cluster = root.section("cluster")?;
     let tenant = root.section("tenant")?;
-    let mut parts = |key| section_list(&mut root, key);
-    let (extensions, numbers) = (parts("extension")?, parts("number")?);
-    let (queues, agents) = (parts("queue")?, parts("agent")?);
-    let (skills, teams, pauses) = (parts("skill")?, parts("team")?, parts("pause")?);
-    let (trunks, routes, tiers) = (parts("trunk")?, parts("route")?, parts("tier")?);
-    let (hours, holidays) = (parts("hours")?, parts("holiday")?);
-    let (phone_models, ring_groups) = (parts("phone_model")?, parts("ring_group")?);
-    let (parks, rooms, pages) = (parts("park")?, parts("room")?, parts("page")?);
-    let (menus, flows, lookups) = (parts("menu")?, parts("flow")?, parts("look_up")?);
-    let (mailboxes, flow_tests) = (parts("mailbox")?, parts("flow_test")?);
-    let (targets, canaries) = (parts("target")?, parts("canary")?);
-    let languages = parts("language")?;
-    let (scorecards, sampling) = (parts("scorecard")?, parts("sampling")?);
-    let (chats, networks) = (parts("chat")?, parts("network")?);
-    let faxes = parts("fax")?;
-    let (bots, streams) = (parts("bot")?, parts("stream")?);
-    let (outcomes, agent_scripts) = (parts("outcome")?, parts("script")?);
-    let (faq, cities, secrets) = (parts("faq")?, parts("city")?, parts("secret")?);
-    let (crm_syncs, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
-    let sms = parts("sms")?;
-    let (transcription, keywords) = (parts("transcription")?, parts("keyword")?);
-    let (training, stations) = (parts("training")?, parts("station")?);
-    let (emails, connectors) = (parts("email")?, parts("connector")?);
-    let (credentials, turn) = (parts("credential")?, parts("turn")?);
-    let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
-    let (values, segments) = (parts("value")?, parts("segment")?);
-    let (campaigns, contacts) = (parts("campaign")?, parts("contact")?);
-    let (clients, reports, webhooks) = (parts("client")?, parts("report")?, parts("webhook")?);
-    let saved_reports = parts("saved_report")?;
+    let mut sections = |key| section_list(&mut root, key);
+    let (extensions, numbers) = (sections("extension")?, sections("number")?);
+    let (queues, agents) = (sections("queue")?, sections("agent")?);
+    let (skills, teams, pauses) = (sections("skill")?, sections("team")?, sections("pause")?);
+    let (trunks, routes, tiers) = (sections("trunk")?, sections("route")?, sections("tier")?);
+    let (hours, holidays) = (sections("hours")?, sections("holiday")?);
+    let (phone_models, ring_groups) = (sections("phone_model")?, sections("ring_group")?);
+    let (parks, rooms, pages) = (sections("park")?, sections("room")?, sections("page")?);
+    let (menus, flows, lookups) = (sections("menu")?, sections("flow")?, sections("look_up")?);
+    let (mailboxes, flow_tests) = (sections("mailbox")?, sections("flow_test")?);
+    let (targets, canaries) = (sections("target")?, sections("canary")?);
+    let languages = sections("language")?;
+    let (scorecards, sampling) = (sections("scorecard")?, sections("sampling")?);
+    let (chats, networks) = (sections("chat")?, sections("network")?);
+    let faxes = sections("fax")?;
+    let (bots, streams) = (sections("bot")?, sections("stream")?);
+    let (outcomes, agent_scripts) = (sections("outcome")?, sections("script")?);
+    let (faq, cities, secrets) = (sections("faq")?, sections("city")?, sections("secret")?);
+    let (crm_syncs, rates, crms) = (sections("copy")?, sections("rate")?, sections("crm")?);
+    let sms = sections("sms")?;
+    let (transcription, keywords) = (sections("transcription")?, sections("keyword")?);
+    let (training, stations) = (sections("training")?, sections("station")?);
+    let (emails, connectors) = (sections("email")?, sections("connector")?);
+    let (credentials, turn) = (sections("credential")?, sections("turn")?);
+    let (fields, kinds, cases) = (sections("field")?, sections("kind")?, sections("case")?);
+    let (values, segments) = (sections("value")?, sections("segment")?);
+    let (campaigns, contacts) = (sections("campaign")?, sections("contact")?);
+    let (clients, reports, webhooks) = (sections("client")?, sections("report")?, sections("webhook")?);
+    let saved_reports = sections("saved_report")?;
     let provisioning = root.section("provisioning")?;
     let (codes, privacy) = (root.section("codes")?, root.section("privacy")?);
     let (public, web) = (root.section("public")?, root.section("web")?);
@@ -438,7 +436,7 @@ pub(super) fn read_site(
     reader.read_sections("canary", canaries, SiteReader::canary);
     // Ranges come last, since they skip numbers that other sections define.
     let (ranges, numbers): (Vec<_>, Vec<_>) =
-        numbers.into_iter().partition(|part| part.key_location("range").is_some());
+        numbers.into_iter().partition(|section| section.key_location("range").is_some());
     reader.read_sections("number", numbers, SiteReader::number);
     reader.read_sections("number", ranges, SiteReader::number);
     reader.read_sections("agent", agents, SiteReader::agent);
@@ -490,20 +488,20 @@ pub(super) fn read_site(
 }
 
 /// A section's `name`, with the location of the section.
-pub(super) fn name_of(part: &Part<'_, '_>) -> Option<Located<String>> {
-    Some(Located { value: part.peek("name")?.to_owned(), location: part.location() })
+pub(super) fn name_of(section: &Section<'_, '_>) -> Option<Located<String>> {
+    Some(Located { value: section.peek("name")?.to_owned(), location: section.location() })
 }
 
 /// The `[[key]]` sections, up to the entry limit.
-fn section_list<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, OperatorError> {
+fn section_list<'d, 't>(root: &mut Section<'d, 't>, key: &'static str) -> Result<Vec<Section<'d, 't>>, OperatorError> {
     let location = root.location();
-    let parts = root.sections(key)?;
-    if parts.len() > limits::ENTRIES_MAX {
-        let what = format!("too many [[{key}]] sections ({})", parts.len());
+    let sections = root.sections(key)?;
+    if sections.len() > limits::ENTRIES_MAX {
+        let what = format!("too many [[{key}]] sections ({})", sections.len());
         let next = format!("use at most {}", limits::ENTRIES_MAX);
         return Err(value_error(what, next, location));
     }
-    Ok(parts)
+    Ok(sections)
 }
 
 impl<'a> SiteReader<'a> {
@@ -511,12 +509,12 @@ impl<'a> SiteReader<'a> {
     pub(super) fn read_sections<'d, 't>(
         &mut self,
         kind: &'static str,
-        parts: impl IntoIterator<Item = Part<'d, 't>>,
-        read: fn(&mut Self, Part<'d, 't>) -> Result<(), OperatorError>,
+        sections: impl IntoIterator<Item = Section<'d, 't>>,
+        read: fn(&mut Self, Section<'d, 't>) -> Result<(), OperatorError>,
     ) {
-        for part in parts {
-            let name = part.peek("name");
-            let result = read(self, part);
+        for section in sections {
+            let name = section.peek("name");
+            let result = read(self, section);
             self.errors.add_section_result(kind, name, result);
         }
     }
@@ -524,8 +522,8 @@ impl<'a> SiteReader<'a> {
     /// Reads `[cluster]` and `[tenant]`.
     fn read_global_sections(
         &mut self,
-        cluster: Option<Part<'_, '_>>,
-        tenant: Option<Part<'_, '_>>,
+        cluster: Option<Section<'_, '_>>,
+        tenant: Option<Section<'_, '_>>,
         location: &str,
     ) -> Result<(), OperatorError> {
         let mut site = Site::default();
@@ -576,21 +574,21 @@ impl<'a> SiteReader<'a> {
         (parsed, self.errors)
     }
 
-    fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(tables::EXTENSION, &mut part)?;
+    fn extension(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(tables::EXTENSION, &mut section)?;
         let mut entries: Vec<(Located<String>, Option<User>)> = Vec::new();
-        if let Some(range) = part.text("range")? {
+        if let Some(range) = section.text("range")? {
             let location = || range.location.clone();
             let name = |value| (Located { value, location: location() }, None);
             entries.extend(expand_names(&range)?.into_iter().map(name));
-        } else if let Some(file) = part.text("file")? {
+        } else if let Some(file) = section.text("file")? {
             let users = self.read_users(&file)?;
             entries.extend(users.into_iter().map(|user| {
                 let name = Located { value: user.extension.clone(), location: format!("{}:{}", file.value, user.line) };
                 (name, Some(user))
             }));
         }
-        let location = part.key_location("contact");
+        let location = section.key_location("contact");
         for (name, user) in entries {
             let contact = spec.contact.as_ref();
             let contact = contact.map(|contact| expand_contact(contact, &name.value, location.as_ref()));
@@ -612,8 +610,8 @@ impl<'a> SiteReader<'a> {
         typos::check_typo(name)?;
         if let Err(reason) = check_name(&name.value) {
             // An invalid name in a CSV row is reported as a CSV error.
-            let in_table = !name.location.is_empty() && name.location.contains(".csv:");
-            let code = if in_table { code::SITE_CSV } else { code::SITE_VALUE };
+            let is_csv_row = !name.location.is_empty() && name.location.contains(".csv:");
+            let code = if is_csv_row { code::SITE_CSV } else { code::SITE_VALUE };
             let next = "use letters, digits and . - _ + * #";
             return Err(OperatorError::new(code, reason, next).at(name.location.clone()));
         }
@@ -626,13 +624,13 @@ impl<'a> SiteReader<'a> {
         Ok(extension)
     }
 
-    fn number(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        check(&[NUMBER], self, &mut part)?;
-        let target = part.required("target")?;
-        let range = part.text("range")?;
+    fn number(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        check(&[NUMBER], self, &mut section)?;
+        let target = section.required("target")?;
+        let range = section.text("range")?;
         let mut numbers = match &range {
             Some(range) => expand_names(range)?,
-            None => vec![normalize_number(part.required("number")?)?.value],
+            None => vec![normalize_number(section.required("number")?)?.value],
         };
         let site = &self.parsed.site;
         let is_extension = |number: &str| site.extensions.contains_key(&Extension::from(number));
@@ -649,11 +647,11 @@ impl<'a> SiteReader<'a> {
         let first = targets.first().cloned();
         // The other keys are validated even if no number remains in the range.
         let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::External(String::new())));
-        read_into(&[NUMBER], self, &mut part, &mut spec)?;
-        let cost = part.text("cost_per_minute")?;
+        read_into(&[NUMBER], self, &mut section, &mut spec)?;
+        let cost = section.text("cost_per_minute")?;
         let cost = cost.as_ref().map(call_limits::parse_money).transpose()?;
-        let client = part.text("client")?;
-        let location = part.location_of("number");
+        let client = section.text("client")?;
+        let location = section.location_of("number");
         for (number, target) in numbers.into_iter().zip(targets) {
             let mut number_spec = NumberSpec { target, ..spec.clone() };
             self.assign_number_client(client.as_ref(), &number, &mut number_spec)?;

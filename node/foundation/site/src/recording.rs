@@ -3,10 +3,11 @@
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::display;
 use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey, SiteKey};
-use super::read::{Part, value_error};
+use super::read::value_error;
 use super::treatment::parse_dtmf;
 use crate::limits;
 
@@ -81,7 +82,7 @@ pub(super) const NOTICE: GlobalKey = GlobalKey::audio(
 )
 .since(1);
 
-pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
+pub(super) const OPT_OUT_KEY: GlobalKey = GlobalKey::text(
     "recording_refuse_key",
     "\"9\"",
     "DTMF digit with which an external caller opts out of recording; mention it in `recording_notice`",
@@ -95,7 +96,7 @@ pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
 .display_with(|site| display::optional(site.recordings.opt_out_digit.map(DtmfDigit::as_char)));
 
 /// Checks that the recording opt-out digit does not conflict with a queue's DTMF digits.
-pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+pub(super) fn check(site: &Site, queue: &QueueSpec, section: &Section<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let keys = [
         ("advert_key", treatment.advert.as_ref().map(|(key, _)| *key)),
@@ -108,7 +109,7 @@ pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Resu
         return Ok(());
     };
     let what = format!("`{name}` conflicts with the tenant's `recording_refuse_key`");
-    let location = part.location_of(name);
+    let location = section.location_of(name);
     Err(value_error(what, "use different digits", location))
 }
 

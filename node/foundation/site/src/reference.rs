@@ -28,7 +28,7 @@ pub fn reference() -> String {
     build().page
 }
 
-/// The same sections and keys, for typed edits.
+/// The schema of every section and key, for typed edits.
 pub(crate) fn sections() -> Vec<Section> {
     build().sections
 }

@@ -3,12 +3,12 @@
 use strowger_model::ids::ReportName;
 use strowger_model::site::{ReportFormat, ReportInterval, ReportSchedule, ReportSpec, ReportSubject};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
-    Part, SiteReader, check_limit, insert_unique, invalid_value, parse_email_address, read_name, validate_name,
-    value_error,
+    SiteReader, check_limit, insert_unique, invalid_value, parse_email_address, read_name, validate_name, value_error,
 };
 use super::{bind, display};
 use crate::limits;
@@ -108,9 +108,9 @@ pub(super) const REPORT: &[ReportKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[REPORT], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn report(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[REPORT], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.dir.is_none() && spec.email.is_empty() {
             let what = format!("report {} has no destination", name.value);
             let next = "add folder = \"reports\" or email = [\"boss@example.com\"]";
@@ -122,11 +122,11 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, name.location));
         }
         if spec.saved.is_some() {
-            self.complete_saved_report(&part, &mut spec)?;
+            self.complete_saved_report(&section, &mut spec)?;
         } else if spec.subject == ReportSubject::Statement {
-            self.complete_statement(&part, &mut spec)?;
+            self.complete_statement(&section, &mut spec)?;
         } else if spec.format == ReportFormat::Html {
-            complete_html_report(&part, &mut spec)?;
+            complete_html_report(&section, &mut spec)?;
         }
         let reports = &mut self.parsed.site.reports;
         check_limit(reports.len(), limits::REPORTS_MAX, "reports", &name.location)?;
@@ -134,32 +134,33 @@ impl SiteReader<'_> {
     }
 
     /// Validates a scheduled report that runs a saved report, and fills in its client and interval.
-    fn complete_saved_report(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-        if let Some(location) = part.key_location("of").or_else(|| part.key_location("by")) {
+    fn complete_saved_report(&self, section: &Section<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+        if let Some(location) = section.key_location("of").or_else(|| section.key_location("by")) {
             return Err(value_error("the SQL of a saved report defines its rows", "remove `of` and `by`", location));
         }
         let saved = spec.saved.as_ref().and_then(|name| self.parsed.site.saved_reports.get(name));
         if let Some(owner) = saved.and_then(|saved| saved.client.as_ref())
             && *spec.client.get_or_insert_with(|| owner.clone()) != *owner
         {
-            return Err(value_error("the saved report belongs to another client", "remove `client`", part.location()));
+            let what = "the saved report belongs to another client";
+            return Err(value_error(what, "remove `client`", section.location()));
         }
         spec.interval = ReportInterval::Whole;
         Ok(())
     }
 
     /// Validates and completes a statement report, which covers one month of one client.
-    fn complete_statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-        let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
+    fn complete_statement(&self, section: &Section<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+        let fail = |what: &str, next: &str| Err(value_error(what, next, section.location()));
         if spec.client.is_none() {
             let what = "a statement report requires `client`";
             return fail(what, "add client = \"acme\"");
         }
-        if part.key_location("every").is_some() && spec.schedule != ReportSchedule::Month {
+        if section.key_location("every").is_some() && spec.schedule != ReportSchedule::Month {
             let next = "set every = \"month\", or remove `every`";
             return fail("statements are always monthly", next);
         }
-        if ["by", "format"].iter().any(|key| part.key_location(key).is_some()) {
+        if ["by", "format"].iter().any(|key| section.key_location(key).is_some()) {
             let next = "remove `by` and `format`";
             return fail("statements have a fixed format: a printable page and an Excel workbook", next);
         }
@@ -177,15 +178,15 @@ impl SiteReader<'_> {
 
 /// Validates an HTML report and fills in its subject. If `by` is unset, the interval is stored as `whole`, which means
 /// that it is derived from the reporting period.
-fn complete_html_report(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-    let fail = |what: &str, next: &str| Err(value_error(what, next, part.location()));
-    if ["of", "shows"].iter().any(|key| part.key_location(key).is_some()) {
+fn complete_html_report(section: &Section<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
+    let fail = |what: &str, next: &str| Err(value_error(what, next, section.location()));
+    if ["of", "shows"].iter().any(|key| section.key_location(key).is_some()) {
         return fail("an HTML report has no report type or number masking option", "remove `of` and `shows`");
     }
     if spec.interval == ReportInterval::Whole {
         return fail("the charts of an HTML report need intervals", "remove `by`, or use quarter, hour or day");
     }
-    if part.key_location("by").is_none() {
+    if section.key_location("by").is_none() {
         spec.interval = ReportInterval::Whole;
     }
     spec.subject = match spec.client {

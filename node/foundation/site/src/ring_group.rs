@@ -4,12 +4,10 @@ use strowger_model::ids::GroupName;
 use strowger_model::limits::RING_GROUP_MEMBERS;
 use strowger_model::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
-use super::read::{
-    Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name, value_error,
-};
+use super::read::{SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name, value_error};
 use super::{bind, display};
 
 type GroupKey = SiteKey<RingGroupSpec>;
@@ -59,15 +57,15 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn ring_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[RING_GROUP], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn ring_group(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[RING_GROUP], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let group = GroupName::from(name.value.as_str());
         let groups = &mut self.parsed.site.ring_groups;
         if groups.insert(group.clone(), spec).is_some() {
             return Err(duplicate("ring group", &name));
         }
-        for number in part.texts("numbers")?.unwrap_or_default() {
+        for number in section.texts("numbers")?.unwrap_or_default() {
             let number_spec = NumberSpec::new(Target::Group(group.clone()));
             self.add_number(&normalize_number(number)?, number_spec)?;
         }

@@ -4,10 +4,10 @@ use strowger_model::ids::Extension;
 use strowger_model::limits::CONFERENCE_PARTIES;
 use strowger_model::site::RoomSpec;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error};
+use super::read::{SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error};
 use super::{bind, display, emergency, import, typos};
 use crate::limits;
 
@@ -103,17 +103,17 @@ fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[ROOM], &mut part)?;
-        let pin = part.key_location("pin").or_else(|| part.key_location("moderator_pin"));
-        if let Some(location) = pin.filter(|_| spec.personal) {
+    pub(super) fn room(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[ROOM], &mut section)?;
+        let pin_location = section.key_location("pin").or_else(|| section.key_location("moderator_pin"));
+        if let Some(location) = pin_location.filter(|_| spec.personal) {
             // A party added with the phone's conference key would not know the PIN.
             let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
             let next = "remove the PIN or `personal`; only the room's owner can add participants";
             return Err(value_error(what, next, location));
         }
-        let number = normalize_number(part.required("number")?)?;
-        let location = part.location_of("numbers");
+        let number = normalize_number(section.required("number")?)?;
+        let location = section.location_of("numbers");
         let others = spec.numbers.iter().map(|value| Located { value: value.clone(), location: location.clone() });
         for number in others.chain([number.clone()]) {
             self.check_room_number(&number)?;

@@ -6,11 +6,11 @@ use strowger_model::ids::Extension;
 use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::RouteSpec;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::RouteKey;
 use super::paging::resolve_extensions;
-use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
+use super::read::{SiteReader, duplicate, invalid_value, validate_name, value_error};
 use super::{display, limits, range};
 
 const DIAL_STRING_HINT: &str = "use digits, * and #, with an optional leading +";
@@ -93,31 +93,31 @@ pub(super) const ROUTE: &[RouteKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[ROUTE], &mut part)?;
+    pub(super) fn route(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[ROUTE], &mut section)?;
         if spec.trunks.is_empty() {
             let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
-            return Err(value_error("the route has no trunk", next, part.location_of("trunks")));
+            return Err(value_error("the route has no trunk", next, section.location_of("trunks")));
         }
-        let patterns = part.texts("patterns")?.unwrap_or_default();
+        let patterns = section.texts("patterns")?.unwrap_or_default();
         for (key, is_empty) in [("patterns", patterns.is_empty()), ("extensions", spec.extensions.is_empty())] {
-            if let Some(location) = part.key_location(key).filter(|_| is_empty) {
+            if let Some(location) = section.key_location(key).filter(|_| is_empty) {
                 return Err(value_error(format!("`{key}` is empty"), "list at least one, or remove the key", location));
             }
         }
-        if let Some(name) = part.text("name")?
+        if let Some(name) = section.text("name")?
             && self.parsed.site.routes.iter().any(|route| route.name == spec.name)
         {
             return Err(duplicate("route", &name));
         }
         if patterns.is_empty() {
-            let prefix = part.text("prefix")?.ok_or_else(|| {
+            let prefix = section.text("prefix")?.ok_or_else(|| {
                 let next = "add prefix = \"9\" or patterns = [\"NXXXXXX\"]";
-                value_error("[[route]] is missing `prefix` or `patterns`", next, part.location())
+                value_error("[[route]] is missing `prefix` or `patterns`", next, section.location())
             })?;
             return self.add_route(spec, &prefix);
         }
-        let has_strip = part.key_location("strip").is_some();
+        let has_strip = section.key_location("strip").is_some();
         patterns.iter().try_for_each(|text| self.add_route(with_pattern(&spec, text, has_strip)?, text))
     }
 
@@ -133,8 +133,8 @@ impl SiteReader<'_> {
             }
         }
         routes.push(spec);
-        let members: usize = routes.iter().map(|route| route.extensions.len()).sum();
-        if routes.len() > limits::ENTRIES_MAX || members > limits::ROUTE_MEMBERS_MAX {
+        let pattern_extension_pairs: usize = routes.iter().map(|route| route.extensions.len()).sum();
+        if routes.len() > limits::ENTRIES_MAX || pattern_extension_pairs > limits::ROUTE_MEMBERS_MAX {
             let next = format!(
                 "use at most {} patterns, and {} pairs of a pattern and an extension",
                 limits::ENTRIES_MAX,
@@ -164,7 +164,7 @@ pub(super) fn title(route: &RouteSpec) -> String {
 }
 
 /// Builds the route for one `patterns` entry of the form `PREPEND+PREFIX|PATTERN`, whose first two parts are optional.
-fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) -> Result<RouteSpec, OperatorError> {
+fn with_pattern(base: &RouteSpec, text: &Located<String>, has_strip: bool) -> Result<RouteSpec, OperatorError> {
     let invalid = |next: &str| invalid_value(text, "a valid dial pattern", next);
     let entry = text.value.trim();
     if entry.len() > limits::DIAL_PATTERN_BYTES_MAX {
@@ -179,10 +179,10 @@ fn with_pattern(section: &RouteSpec, text: &Located<String>, has_strip: bool) ->
     let (prepend, rest) = plus.unwrap_or(("", entry));
     let (prefix, pattern) = rest.split_once('|').unwrap_or(("", rest));
     let mut route = RouteSpec {
-        prefix: format!("{}{prefix}", section.prefix),
-        prepend: format!("{}{prepend}", section.prepend),
+        prefix: format!("{}{prefix}", base.prefix),
+        prepend: format!("{}{prepend}", base.prepend),
         pattern: Some(DialPattern::parse(pattern).map_err(invalid)?),
-        ..section.clone()
+        ..base.clone()
     };
     if !is_dial_string(&route.prefix) || !is_dial_string(&route.prepend) {
         return Err(invalid(&format!("before + and |, {DIAL_STRING_HINT}")));

@@ -3,10 +3,10 @@
 use strowger_analytics::query::{self, limits::SERIES_MAX};
 use strowger_model::site::{ReportChart, SavedReportSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -65,9 +65,9 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn saved_report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[SAVED_REPORT], &mut part)?;
-        let (name, sql) = (read_name(&mut part, "name")?, part.required("sql")?);
+    pub(super) fn saved_report(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[SAVED_REPORT], &mut section)?;
+        let (name, sql) = (read_name(&mut section, "name")?, section.required("sql")?);
         let reports = &mut self.parsed.site.saved_reports;
         check_limit(reports.len(), limits::REPORTS_MAX, "saved reports", &name.location)?;
         let columns = query::validate(&sql.value).map_err(|error| {
@@ -83,7 +83,7 @@ impl SiteReader<'_> {
                 sql.location,
             ));
         }
-        for series in part.texts("series")?.unwrap_or_default() {
+        for series in section.texts("series")?.unwrap_or_default() {
             check_series(&spec, &series, values)?;
             spec.series.push(series.value);
         }

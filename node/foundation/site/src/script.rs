@@ -22,12 +22,12 @@ use strowger_model::site::{
     NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::{Located, nearest};
+use strowger_platform::toml_reader::{Located, Section, nearest};
 
 use self::variables::{steps, variables_set, variables_used};
 use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of, read_name, validate_name,
+    SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of, read_name, validate_name,
     value_error,
 };
 use super::{bind, display, secure_dtmf, tts};
@@ -60,8 +60,8 @@ pub(super) const MENU: &[MenuKey] = &[
         "{1 = \"queue:main\", 9 = \"repeat\"}",
         "destination for each DTMF digit: any number `target`, `repeat`, `back` (to the previous \
          menu or flow) or `hang_up`",
-        |reader, menu, part| {
-            menu.keys = reader.menu_options(part)?;
+        |reader, menu, section| {
+            menu.keys = reader.menu_options(section)?;
             Ok(())
         },
     )
@@ -94,8 +94,8 @@ pub(super) const FLOW: &[FlowKey] = &[
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
          {play = \"hello.wav\"}, {go = \"menu:main\"}]",
         "steps, run in order; see below",
-        |reader, flow, part| {
-            flow.steps = reader.flow_steps(part)?;
+        |reader, flow, section| {
+            flow.steps = reader.flow_steps(section)?;
             Ok(())
         },
     )
@@ -139,7 +139,7 @@ pub(super) struct FlowStepDraft {
     owner: Option<RecordingOwner>,
     review_prompt: Option<Prompt>,
     #[default(record::DEFAULT_DURATION_MS)]
-    speak_ms: u64,
+    max_recording_ms: u64,
     attribute: Option<Attribute>,
     priority: u32,
     sms: Option<AccountId>,
@@ -413,8 +413,8 @@ const KINDS: &[StepKind] = &[
     step_kind("go", &[], &["otherwise"]),
 ];
 
-fn is_collect_step(part: &Part<'_, '_>) -> bool {
-    let has = |name: &str| part.key_location(name).is_some();
+fn is_collect_step(section: &Section<'_, '_>) -> bool {
+    let has = |name: &str| section.key_location(name).is_some();
     let mut collect_keys = COLLECT.optional.iter();
     let has_prompt = has("play") || has("say");
     if has(record::KIND.name) {
@@ -424,22 +424,22 @@ fn is_collect_step(part: &Part<'_, '_>) -> bool {
 }
 
 /// Checks that a step has exactly one action, and the keys that it requires.
-fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_kind(section: &Section<'_, '_>) -> Result<(), OperatorError> {
     let fail = |what: String, next: String, location: String| Err(value_error(what, next, location));
     let mut kinds = KINDS.iter();
-    let kind = kinds.find(|kind| part.key_location(kind.name).is_some());
+    let kind = kinds.find(|kind| section.key_location(kind.name).is_some());
     let Some(StepKind { name: action, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
                     `priority`, `sms`, `look_up`, `bot`, `directory` or `go`";
         let what = "a flow step has no action";
-        return fail(what.to_owned(), next.to_owned(), part.location());
+        return fail(what.to_owned(), next.to_owned(), section.location());
     };
-    let rules = kind.filter(|_| !is_collect_step(part)).unwrap_or(&COLLECT);
+    let rules = kind.filter(|_| !is_collect_step(section)).unwrap_or(&COLLECT);
     for key in STEP.iter().chain(record::KEYS) {
         let name = key.name;
         let is_required = rules.required.contains(&name);
         let is_allowed = is_required || name == *action || rules.optional.contains(&name);
-        match part.key_location(name) {
+        match section.key_location(name) {
             Some(location) if !is_allowed => {
                 let what = format!("`{name}` cannot be combined with `{action}`");
                 let next = "remove it, or move it to a separate step";
@@ -447,7 +447,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
             }
             None if is_required => {
                 let what = format!("a step with `{action}` is missing `{name}`");
-                return fail(what, format!("add {name} = {}", key.example), part.location());
+                return fail(what, format!("add {name} = {}", key.example), section.location());
             }
             _ => {}
         }
@@ -456,31 +456,31 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
 }
 
 /// Builds the step from a draft whose keys have been checked.
-fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
+fn build_step(draft: FlowStepDraft, section: &Section<'_, '_>) -> Result<FlowStep, OperatorError> {
     if draft.record.is_some() {
-        return record::build_step(draft, part);
+        return record::build_step(draft, section);
     }
-    let priority = part.key_location("priority").map(|_| Attribute::Priority(draft.priority.into()));
+    let priority = section.key_location("priority").map(|_| Attribute::Priority(draft.priority.into()));
     let sms = draft.sms.zip(draft.text);
     let sms = sms.map(|(account, text)| Attribute::Sms(account, text));
     if let Some(attribute) = draft.attribute.or(priority).or(sms) {
         return Ok(FlowStep::Assign(attribute));
     }
-    if let Some(part) = draft.directory {
+    if let Some(name_part) = draft.directory {
         return Ok(FlowStep::Directory(DirectoryStep {
-            part,
+            part: name_part,
             wait_ms: draft.wait_ms,
             tries: draft.tries,
             otherwise: draft.otherwise.unwrap_or_default(),
         }));
     }
-    if let Some(location) = part.key_location("otherwise").filter(|_| draft.go.is_some()) {
+    if let Some(location) = section.key_location("otherwise").filter(|_| draft.go.is_some()) {
         let what = "`otherwise` cannot be combined with `go` to a fixed target";
         return Err(value_error(what, "remove it", location));
     }
     let go = draft.go.unwrap_or_default();
     if let Some(prompt) = draft.prompt {
-        if !is_collect_step(part) {
+        if !is_collect_step(section) {
             return Ok(FlowStep::Play(prompt));
         }
         let (digits, into, is) = (draft.digits, draft.into, draft.is);
@@ -493,12 +493,12 @@ fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Ope
                 key: draft.key,
                 timeout_ms: draft.timeout_ms,
             };
-            DigitRule::Checked(check.read(part)?)
+            DigitRule::Checked(check.read(section)?)
         } else {
-            secure_dtmf::reject_check_keys(part)?;
+            secure_dtmf::reject_check_keys(section)?;
             match draft.secret {
-                true => secure_dtmf::pin_rule(is, digits.is_none() && into.is_none(), part)?,
-                false => free_input_rule(digits, into, is.is_none(), part)?,
+                true => secure_dtmf::pin_rule(is, digits.is_none() && into.is_none(), section)?,
+                false => free_input_rule(digits, into, is.is_none(), section)?,
             }
         };
         return Ok(FlowStep::Collect(CollectSpec {
@@ -534,14 +534,14 @@ fn free_input_rule(
     digits: Option<(usize, usize)>,
     into: Option<String>,
     is_unchecked: bool,
-    part: &Part<'_, '_>,
+    section: &Section<'_, '_>,
 ) -> Result<DigitRule, OperatorError> {
     match digits.zip(into) {
         Some(((min, max), into)) if is_unchecked => Ok(DigitRule::Any { min, max, into }),
         _ => {
             let what = "an input step requires `digits` and `into`, or `secret` and `is`";
             let next = "set digits = \"6-10\", into = \"order\"";
-            Err(value_error(what, next, part.location()))
+            Err(value_error(what, next, section.location()))
         }
     }
 }
@@ -609,7 +609,7 @@ fn format_prompt(prompt: &Prompt) -> String {
 
 /// The names of all menus and flows. They are collected up front so that sections that are parsed earlier can refer to
 /// them.
-pub(super) fn declared_scripts(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -> Vec<Located<Script>> {
+pub(super) fn declared_scripts(menus: &[Section<'_, '_>], flows: &[Section<'_, '_>]) -> Vec<Located<Script>> {
     let menus = menus
         .iter()
         .filter_map(name_of)
@@ -622,17 +622,17 @@ pub(super) fn declared_scripts(menus: &[Part<'_, '_>], flows: &[Part<'_, '_>]) -
 }
 
 impl SiteReader<'_> {
-    pub(super) fn menu(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let name = read_name(&mut part, "name")?;
-        let spec = self.read_keys(&[MENU], &mut part)?;
+    pub(super) fn menu(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let name = read_name(&mut section, "name")?;
+        let spec = self.read_keys(&[MENU], &mut section)?;
         self.check_script_limit(&name)?;
         insert_unique(&mut self.parsed.site.menus, "menu", &name, spec)
     }
 
-    pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let name = read_name(&mut part, "name")?;
-        let spec = self.read_keys(&[FLOW], &mut part)?;
-        attendant::check_direct_dial(&spec, &part)?;
+    pub(super) fn flow(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let name = read_name(&mut section, "name")?;
+        let spec = self.read_keys(&[FLOW], &mut section)?;
+        attendant::check_direct_dial(&spec, &section)?;
         self.check_script_limit(&name)?;
         insert_unique(&mut self.parsed.site.flows, "flow", &name, spec)
     }
@@ -661,9 +661,9 @@ impl SiteReader<'_> {
     }
 
     /// Reads `keys` of a menu.
-    fn menu_options(&self, part: &mut Part<'_, '_>) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
+    fn menu_options(&self, section: &mut Section<'_, '_>) -> Result<BTreeMap<DtmfDigit, IvrTarget>, OperatorError> {
         let mut keys = BTreeMap::new();
-        for (name, text) in part.named_texts("keys")? {
+        for (name, text) in section.named_texts("keys")? {
             let mut chars = name.value.chars();
             let key = chars.next().and_then(DtmfDigit::parse);
             let key = key.filter(|key| !key.as_char().is_ascii_alphabetic());
@@ -677,7 +677,7 @@ impl SiteReader<'_> {
             };
             keys.insert(key, target);
         }
-        match part.key_location("keys") {
+        match section.key_location("keys") {
             Some(location) if keys.is_empty() => {
                 let next = "add an entry to `keys`, or use a [[flow]] instead";
                 Err(value_error("an IVR menu has no options", next, location))
@@ -686,17 +686,17 @@ impl SiteReader<'_> {
         }
     }
 
-    fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
-        let flow = part.peek("name").unwrap_or_default();
+    fn flow_steps(&mut self, section: &mut Section<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
+        let flow = section.peek("name").unwrap_or_default();
         let fail = |what: String, next: &str, location: String| Err(value_error(what, next, location));
-        let parts = part.sections("steps")?;
-        if parts.len() > limits::FLOW_STEPS_MAX {
+        let step_sections = section.sections("steps")?;
+        if step_sections.len() > limits::FLOW_STEPS_MAX {
             let next = format!("use at most {}", limits::FLOW_STEPS_MAX);
-            let what = format!("flow {flow} has {} steps", parts.len());
-            return fail(what, &next, part.location());
+            let what = format!("flow {flow} has {} steps", step_sections.len());
+            return fail(what, &next, section.location());
         }
-        let mut steps: Vec<FlowStep> = Vec::with_capacity(parts.len());
-        for step in parts {
+        let mut steps: Vec<FlowStep> = Vec::with_capacity(step_sections.len());
+        for step in step_sections {
             if steps.last().is_some_and(FlowStep::is_final) {
                 let what = format!("unreachable step in flow {flow}");
                 let next = "remove it, or the `go` or `directory` before it";
@@ -704,7 +704,7 @@ impl SiteReader<'_> {
             }
             steps.push(self.flow_step(step)?);
         }
-        match part.key_location("steps") {
+        match section.key_location("steps") {
             Some(location) if !steps.last().is_some_and(FlowStep::is_final) => {
                 let what = format!("flow {flow} ends without a destination");
                 let next = "add {go = \"hang_up\"} or another `go` as its last step";
@@ -714,9 +714,9 @@ impl SiteReader<'_> {
         }
     }
 
-    fn flow_step(&mut self, mut part: Part<'_, '_>) -> Result<FlowStep, OperatorError> {
-        let draft = self.read_keys(&[STEP, record::KEYS], &mut part)?;
-        check_kind(&part)?;
+    fn flow_step(&mut self, mut section: Section<'_, '_>) -> Result<FlowStep, OperatorError> {
+        let draft = self.read_keys(&[STEP, record::KEYS], &mut section)?;
+        check_kind(&section)?;
         if let Some(text) = draft.go_variable {
             if draft.when.is_some() || draft.hours.is_some() {
                 return Err(attendant::misplaced_variable(&text));
@@ -730,11 +730,11 @@ impl SiteReader<'_> {
                 otherwise: draft.otherwise.unwrap_or_default(),
             }));
         }
-        let step = build_step(draft, &part)?;
+        let step = build_step(draft, &section)?;
         if let FlowStep::Collect(collect) = &step
             && let DigitRule::Checked(check) = &collect.digits
         {
-            secure_dtmf::require_secure_lookup(&self.parsed.site, check, &part)?;
+            secure_dtmf::require_secure_lookup(&self.parsed.site, check, &section)?;
         }
         Ok(step)
     }

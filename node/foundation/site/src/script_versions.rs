@@ -3,9 +3,10 @@
 
 use strowger_model::site::{AgentScriptSpec, CampaignSpec, Site};
 use strowger_platform::operator_error::{OperatorError, code};
+use strowger_platform::toml_reader::Section;
 
 use super::keys::{NameKey, check};
-use super::read::{Part, SiteReader, value_error};
+use super::read::{SiteReader, value_error};
 
 const VERSION_MAX: u64 = 1_000_000;
 
@@ -18,24 +19,24 @@ impl SiteReader<'_> {
     /// The numbered versions of a `[[script]]`, including the current one, by their stored names.
     pub(super) fn script_versions(
         &mut self,
-        part: &mut Part<'_, '_>,
+        section: &mut Section<'_, '_>,
         name: &str,
         current: &AgentScriptSpec,
     ) -> Result<Vec<(String, AgentScriptSpec)>, OperatorError> {
-        let number = part.number("version", 1..=VERSION_MAX)?;
+        let number = section.number("version", 1..=VERSION_MAX)?;
         let mut versions = Vec::from_iter(number.map(|number| (format!("{name}@{}", number.value), current.clone())));
-        for mut part in part.sections("previous")? {
-            check(&[PREVIOUS], self, &mut part)?;
-            let number = part.number("version", 1..=VERSION_MAX)?.map_or(0, |number| number.value);
+        for mut section in section.sections("previous")? {
+            check(&[PREVIOUS], self, &mut section)?;
+            let number = section.number("version", 1..=VERSION_MAX)?.map_or(0, |number| number.value);
             let versioned = format!("{name}@{number}");
             if versions.iter().any(|(existing, _)| *existing == versioned) {
                 return Err(value_error(
                     format!("script {versioned} already exists"),
                     "give each version its own number",
-                    part.location(),
+                    section.location(),
                 ));
             }
-            versions.push((versioned, AgentScriptSpec { steps: self.script_steps(&mut part)? }));
+            versions.push((versioned, AgentScriptSpec { steps: self.script_steps(&mut section)? }));
         }
         Ok(versions)
     }

@@ -6,10 +6,10 @@ use strowger_model::ivr::flow::secure_dtmf::DIGITS;
 use strowger_model::limits::SECURE_DTMF_VERIFY_MS;
 use strowger_model::site::{DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::script::parse_digit_range;
 use super::{bind, codes, display, lookup};
 use crate::limits;
@@ -99,8 +99,8 @@ pub(super) const SECURE_DTMF: &[SecureDtmfKey] = &[
     .since(1)
     .requires("look_up")
     .display_with(|spec| display::optional(spec.check.lookup.as_ref().map(|lookup| &lookup.key))),
-    SecureDtmfKey::custom("timeout_ms", "3000", "lookup timeout, 100 to 5000; defaults to 3000", |_, spec, part| {
-        let timeout = part.number("timeout_ms", 100..=5_000)?;
+    SecureDtmfKey::custom("timeout_ms", "3000", "lookup timeout, 100 to 5000; defaults to 3000", |_, spec, section| {
+        let timeout = section.number("timeout_ms", 100..=5_000)?;
         if let Some((lookup, ms)) = spec.check.lookup.as_mut().zip(timeout) {
             lookup.timeout_ms = ms.value;
         }
@@ -141,12 +141,12 @@ fn check_key(text: &Located<String>, variables: &[&str]) -> Result<(), OperatorE
 pub(super) fn pin_rule(
     code: Option<Located<String>>,
     is_pin_only: bool,
-    part: &Part<'_, '_>,
+    section: &Section<'_, '_>,
 ) -> Result<DigitRule, OperatorError> {
     let Some(code) = code.filter(|_| is_pin_only) else {
         let what = "secure input is never stored: it can only be compared with `is` or looked up";
         let next = "set is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
-        return Err(value_error(what, next, part.location()));
+        return Err(value_error(what, next, section.location()));
     };
     let is_valid_length = (1..=CODE_LENGTH_MAX).contains(&code.value.len());
     if is_valid_length && code.value.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -166,12 +166,12 @@ pub(super) struct StepCheck {
 }
 
 impl StepCheck {
-    pub(super) fn read(self, part: &Part<'_, '_>) -> Result<SecureDtmfCheck, OperatorError> {
+    pub(super) fn read(self, section: &Section<'_, '_>) -> Result<SecureDtmfCheck, OperatorError> {
         let key = self.key.unwrap_or_else(|| DEFAULT_KEY.to_owned());
         let has_digits = placeholders(&key).any(|name| name == Some(DIGITS));
         if !has_digits {
             let what = "the lookup key does not include the secure input";
-            return Err(value_error(what, "include {digits} in the key", part.location_of("key")));
+            return Err(value_error(what, "include {digits} in the key", section.location_of("key")));
         }
         let check = SecureDtmfCheck {
             min: self.digits.0,
@@ -179,15 +179,15 @@ impl StepCheck {
             has_check_digit: self.has_check_digit,
             lookup: self.lookup.map(|lookup| SecureDtmfLookup { lookup, key, timeout_ms: self.timeout_ms }),
         };
-        require_validation(&check, part)?;
+        require_validation(&check, section)?;
         Ok(check)
     }
 }
 
 /// Rejects keys that apply only to validated secure input.
-pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
+pub(super) fn reject_check_keys(section: &Section<'_, '_>) -> Result<(), OperatorError> {
     let keys = ["look_up", "key", "timeout_ms", "check_digit"].into_iter();
-    let mut present = keys.filter_map(|key| Some((key, part.key_location(key)?)));
+    let mut present = keys.filter_map(|key| Some((key, section.key_location(key)?)));
     let Some((key, location)) = present.next() else {
         return Ok(());
     };
@@ -197,13 +197,13 @@ pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError
 }
 
 /// Rejects secure input that has neither a check digit nor a lookup.
-fn require_validation(check: &SecureDtmfCheck, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+fn require_validation(check: &SecureDtmfCheck, section: &Section<'_, '_>) -> Result<(), OperatorError> {
     if check.has_check_digit || check.lookup.is_some() {
         return Ok(());
     }
     let what = "secure DTMF capture has no validation";
     let next = "add look_up = \"cards\" or check_digit = true";
-    Err(value_error(what, next, part.location()))
+    Err(value_error(what, next, section.location()))
 }
 
 /// Formats a secure input check for diffs.
@@ -221,7 +221,7 @@ pub(super) fn format_check(check: &SecureDtmfCheck) -> String {
 pub(super) fn require_secure_lookup(
     site: &Site,
     check: &SecureDtmfCheck,
-    part: &Part<'_, '_>,
+    section: &Section<'_, '_>,
 ) -> Result<(), OperatorError> {
     let lookup = check.lookup.as_ref().map(|lookup| &lookup.lookup);
     let Some(spec) = lookup.and_then(|lookup| site.lookups.get(lookup)) else {
@@ -237,35 +237,35 @@ pub(super) fn require_secure_lookup(
     }
     let what = "secure input would be sent to this lookup unencrypted";
     let next = "use https in its `url`, or add `ca_file` to its `line`";
-    let location = part.location_of("look_up");
+    let location = section.location_of("look_up");
     Err(value_error(what, next, location))
 }
 
 impl SiteReader<'_> {
-    pub(super) fn secure_dtmf(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[SECURE_DTMF], &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        require_validation(&spec.check, &part)?;
-        require_secure_lookup(&self.parsed.site, &spec.check, &part)?;
-        self.check_code_conflict(&spec.code, &part)?;
-        let secrets = &mut self.parsed.site.desktop.secrets;
-        check_limit(secrets.len(), limits::SECRETS_MAX, "[[secret]] sections", &name.location)?;
-        insert_unique(secrets, "secret", &name, spec)
+    pub(super) fn secure_dtmf(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[SECURE_DTMF], &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        require_validation(&spec.check, &section)?;
+        require_secure_lookup(&self.parsed.site, &spec.check, &section)?;
+        self.check_code_conflict(&spec.code, &section)?;
+        let captures = &mut self.parsed.site.desktop.secrets;
+        check_limit(captures.len(), limits::SECURE_DTMF_INPUTS_MAX, "[[secret]] sections", &name.location)?;
+        insert_unique(captures, "secret", &name, spec)
     }
 
     /// Rejects a code that is ambiguous with another in-call feature code.
-    fn check_code_conflict(&self, new_code: &str, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+    fn check_code_conflict(&self, new_code: &str, section: &Section<'_, '_>) -> Result<(), OperatorError> {
         let site = &self.parsed.site;
         let all = codes::in_call_codes(&site.codes).into_iter();
-        let secrets = site.desktop.secrets.iter();
-        let secrets = secrets.map(|(name, spec)| (name.as_str(), spec.code.as_str()));
-        let mut all = all.chain(secrets).filter(|(_, code)| !code.is_empty());
+        let captures = site.desktop.secrets.iter();
+        let captures = captures.map(|(name, spec)| (name.as_str(), spec.code.as_str()));
+        let mut all = all.chain(captures).filter(|(_, code)| !code.is_empty());
         let conflict = all.find(|(_, code)| code.starts_with(new_code) || new_code.starts_with(*code));
         match conflict.filter(|_| !new_code.is_empty()) {
             Some((other, code)) => {
                 let what = format!("in-call feature code {new_code} conflicts with {code} ({other})");
                 let next = "change one so that no code is a prefix of another";
-                let location = part.location_of("code");
+                let location = section.location_of("code");
                 Err(value_error(what, next, location))
             }
             None => Ok(()),

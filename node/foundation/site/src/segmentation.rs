@@ -6,12 +6,12 @@ use strowger_model::crm::formula::{self, Formula, FormulaSchema, Type};
 use strowger_model::crm::segmentation::{BaseSchema, SEGMENTS};
 use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueSpec, ValueType};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::SiteKey;
 use super::kinds::{parse_display_text, parse_title, read_identifier};
 use super::read::{
-    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error,
+    SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error,
 };
 use super::{bind, display};
 use crate::limits;
@@ -225,9 +225,9 @@ impl SiteReader<'_> {
         errors.into_iter().next().map_or(Ok(formula), Err)
     }
 
-    pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let tier = self.read_keys(&[TIER], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn tier(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let tier = self.read_keys(&[TIER], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let site = &mut self.parsed.site;
         if tier.spec != TierSpec::default() {
             let tiers = &mut site.segmentation.tiers;
@@ -236,9 +236,9 @@ impl SiteReader<'_> {
         insert_unique(&mut site.tiers, "tier", &name, tier.weight)
     }
 
-    pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut value = self.read_keys(&[VALUE], &mut part)?;
-        let name = read_identifier(&mut part)?;
+    pub(super) fn customer_value(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut value = self.read_keys(&[VALUE], &mut section)?;
+        let name = read_identifier(&mut section)?;
         let site = &mut self.parsed.site;
         let values = &site.segmentation.values;
         if values.iter().any(|existing| existing.name == name.value) {
@@ -258,9 +258,9 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut segment = self.read_keys(&[SEGMENT], &mut part)?;
-        let name = read_identifier(&mut part)?;
+    pub(super) fn customer_segment(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut segment = self.read_keys(&[SEGMENT], &mut section)?;
+        let name = read_identifier(&mut section)?;
         let segments = &mut self.parsed.site.segmentation.segments;
         if segments.iter().any(|existing| existing.name == name.value) {
             return Err(duplicate("segment", &name));

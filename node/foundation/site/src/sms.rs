@@ -6,12 +6,12 @@ use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::limits::SMS_CHARACTERS;
 use strowger_model::site::{AccountSpec, SmsProtocol, SmsSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::account::AccountKey;
 use super::credential::single_line;
 use super::keys::one_of;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::{bind, display};
 
@@ -110,8 +110,8 @@ pub(super) const SMS: &[AccountKey] = &[
         "fields",
         "{from = \"msisdn\"}",
         "`http`: the gateway's names for `from`, `to`, `text`, `id`, `status`, `error` and `sent_id`",
-        |_, spec, part| {
-            for (name, text) in part.named_texts("fields")? {
+        |_, spec, section| {
+            for (name, text) in section.named_texts("fields")? {
                 one_of(&name, "a gateway field", &FIELDS, |field| field)?;
                 spec.sms.fields.insert(name.value, single_line(text)?);
             }
@@ -173,26 +173,26 @@ fn parse_request_template(text: Located<String>) -> Result<String, OperatorError
 }
 
 /// Rejects keys of other protocols, and requires those of this one.
-fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+fn check_keys(protocol: SmsProtocol, section: &mut Section<'_, '_>) -> Result<(), OperatorError> {
     let (is_smpp, is_http) = (protocol == SmsProtocol::Smpp, protocol == SmsProtocol::Http);
     for (keys, applies) in
         [("system_type alphabet receipt_ids", is_smpp), ("callback_url inside", !is_smpp), ("request fields", is_http)]
     {
-        let present = keys.split(' ').find_map(|key| Some((key, part.key_location(key)?)));
+        let present = keys.split(' ').find_map(|key| Some((key, section.key_location(key)?)));
         if let Some((key, location)) = present.filter(|_| !applies) {
             let what = format!("`{key}` does not apply to protocol \"{}\"", protocol.as_str());
             return Err(value_error(what, "remove it, or change `protocol`", location));
         }
     }
-    part.required(if is_http { "request" } else { "user" }).map(drop)
+    section.required(if is_http { "request" } else { "user" }).map(drop)
 }
 
-fn read_endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, OperatorError> {
+fn read_endpoint(spec: &AccountSpec, section: &mut Section<'_, '_>) -> Result<String, OperatorError> {
     let sms = &spec.sms;
-    if sms.protocol == SmsProtocol::Twilio && part.key_location("url").is_none() {
+    if sms.protocol == SmsProtocol::Twilio && section.key_location("url").is_none() {
         return Ok(format!("https://api.twilio.com/2010-04-01/Accounts/{}/Messages.json", sms.user));
     }
-    let url = part.required("url")?;
+    let url = section.required("url")?;
     if sms.protocol == SmsProtocol::Smpp {
         let uri: Uri = url.value.parse().unwrap_or_default();
         let is_smpp = matches!(uri.scheme_str(), Some("smpp" | "smpps"));
@@ -228,14 +228,14 @@ pub(super) fn parse_flow_text(text: Located<String>) -> Result<String, OperatorE
 }
 
 impl SiteReader<'_> {
-    pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let (id, mut spec) = self.account(Medium::Sms, SMS, &mut part)?;
-        check_keys(spec.sms.protocol, &mut part)?;
-        spec.endpoint = read_endpoint(&spec, &mut part)?;
+    pub(super) fn sms(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let (id, mut spec) = self.account(Medium::Sms, SMS, &mut section)?;
+        check_keys(spec.sms.protocol, &mut section)?;
+        spec.endpoint = read_endpoint(&spec, &mut section)?;
         if spec.sms.protocol != SmsProtocol::Smpp && self.parsed.site.web.is_none() {
-            part.required("callback_url")?;
+            section.required("callback_url")?;
         }
-        self.account_secret(&id, &mut spec, &part.required("password_file")?)?;
+        self.account_secret(&id, &mut spec, &section.required("password_file")?)?;
         self.parsed.site.accounts.insert(id, spec);
         Ok(())
     }

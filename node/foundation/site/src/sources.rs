@@ -7,15 +7,15 @@ use ipnet::IpNet;
 use strowger_model::ids::Extension;
 use strowger_model::site::{NatSpec, Site, TrunkSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 use strowger_state::State;
 
 use super::keys::TrunkKey;
-use super::read::{Part, invalid_value, value_error};
+use super::read::{invalid_value, value_error};
 use super::{display, range};
 
 /// A public IPv4 or IPv6 network counts as wide if its prefix is at most this long, meaning that it covers more than
-/// 256 IPv4 addresses or more than one IPv6 subscriber line.
+/// 256 IPv4 addresses or more than one IPv6 /64.
 const WIDE_PREFIX_LEN: (u8, u8) = (23, 63);
 
 /// Read by [`check`]. It only acknowledges the risk, and has no other effect.
@@ -38,8 +38,8 @@ pub(super) fn parse_network(text: &Located<String>) -> Result<IpNet, OperatorErr
 }
 
 /// Rejects `may_dial_out` on a trunk with a wide public source network, which invites toll fraud.
-pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), OperatorError> {
-    let is_acknowledged = part.flag("anybody_may_dial_out")?.unwrap_or(false);
+pub(super) fn check(section: &mut Section<'_, '_>, trunk: &TrunkSpec) -> Result<(), OperatorError> {
+    let is_acknowledged = section.flag("anybody_may_dial_out")?.unwrap_or(false);
     let mut sources = trunk.sources.iter();
     let Some(network) = sources.find(|network| is_wide(network)) else {
         return Ok(());
@@ -51,7 +51,7 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Op
         format!("toll fraud risk: any host in {network} could place outbound calls at your cost (`may_dial_out`)");
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
-    let location = part.location_of("sources");
+    let location = section.location_of("sources");
     Err(value_error(what, next, location))
 }
 
@@ -110,7 +110,7 @@ fn overlap_warnings(site: &Site, phones: &[(&Extension, IpAddr)]) -> Vec<String>
             in_network.dedup();
             let phones = range::summarize(in_network.into_iter());
             let cluster = site.service_addresses.iter();
-            let cluster: Vec<&IpAddr> = cluster.filter(|cluster| network.contains(*cluster)).collect();
+            let cluster: Vec<&IpAddr> = cluster.filter(|address| network.contains(*address)).collect();
             let cluster = (!cluster.is_empty()).then(|| display::list(cluster).replace(',', ", "));
             let hosts = match (phones, cluster) {
                 (None, None) => continue,

@@ -3,12 +3,13 @@
 use strowger_model::crm::case::appointment::StationSpec;
 use strowger_model::limits::DAY_MS;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::bind;
 use super::cases::parse_sla_duration;
 use super::keys::SiteKey;
 use super::kinds::parse_title;
-use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name};
+use super::read::{SiteReader, insert_unique, invalid_value, read_name};
 
 type StationKey = SiteKey<StationSpec>;
 
@@ -70,9 +71,9 @@ pub(super) const STATION: &[StationKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn service_station(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[STATION], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn service_station(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[STATION], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }

@@ -7,12 +7,12 @@ use strowger_model::call::data::FROM_CARRIER;
 use strowger_model::ivr::flow::lookup::CALLER;
 use strowger_model::site::{FlowStep, RecordRule, Site, StreamSpec};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::credential::single_line;
 use super::keys::SiteKey;
 use super::lookup::is_cleartext;
-use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name, value_error};
+use super::read::{SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -39,8 +39,8 @@ const SERVER_KEYS: &[StreamKey] = &[
         "parameters",
         "{language = \"en\"}",
         "fixed `customParameters` of the `start` message",
-        |_, spec, part| {
-            for (name, text) in part.named_texts("parameters")? {
+        |_, spec, section| {
+            for (name, text) in section.named_texts("parameters")? {
                 check_limit(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, "entries", &name.location)?;
                 spec.parameters.insert(single_line(name)?, single_line(text)?);
             }
@@ -141,10 +141,10 @@ fn insert(
     specs: &mut BTreeMap<String, StreamSpec>,
     kind: &str,
     spec: StreamSpec,
-    mut part: Part<'_, '_>,
+    mut section: Section<'_, '_>,
 ) -> Result<(), OperatorError> {
-    let name = read_name(&mut part, "name")?;
-    if let Some(location) = part.key_location("ca_file").filter(|_| spec.url.starts_with("ws:")) {
+    let name = read_name(&mut section, "name")?;
+    if let Some(location) = section.key_location("ca_file").filter(|_| spec.url.starts_with("ws:")) {
         return Err(value_error("`ca_file` requires TLS", "use a wss URL", location));
     }
     check_limit(specs.len(), limits::STREAMS_MAX, "entries", &name.location)?;
@@ -152,18 +152,18 @@ fn insert(
 }
 
 impl SiteReader<'_> {
-    pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(BOT, &mut part)?;
-        insert(&mut self.parsed.site.bots, "bot", spec, part)
+    pub(super) fn bot(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(BOT, &mut section)?;
+        insert(&mut self.parsed.site.bots, "bot", spec, section)
     }
 
-    pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(STREAM, &mut part)?;
+    pub(super) fn stream(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(STREAM, &mut section)?;
         // Reject an empty list; otherwise removing the last queue would silently stream all calls.
-        if let Some(location) = part.key_location("queues").filter(|_| spec.queues.is_empty()) {
+        if let Some(location) = section.key_location("queues").filter(|_| spec.queues.is_empty()) {
             let next = "list a queue, or remove the key to stream all recorded calls";
             return Err(value_error("`queues` is empty", next, location));
         }
-        insert(&mut self.parsed.site.streams, "stream", spec, part)
+        insert(&mut self.parsed.site.streams, "stream", spec, section)
     }
 }

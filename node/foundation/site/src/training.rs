@@ -2,9 +2,10 @@
 
 use strowger_model::site::ScenarioSpec;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, insert_unique, read_name, value_error};
+use super::read::{SiteReader, insert_unique, read_name, value_error};
 use super::{bind, display};
 
 /// Maximum turns per scenario; more would not fit within the maximum duration of a training call.
@@ -18,8 +19,8 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
         "turns",
         "[{ play = \"hello.wav\" }]",
         "the simulated caller's turns, in order; each `play` is an audio file or TTS text",
-        |reader, spec, part| {
-            for mut turn in part.sections("turns")? {
+        |reader, spec, section| {
+            for mut turn in section.sections("turns")? {
                 turn.allow_only(["play"])?;
                 spec.turns.push(reader.audio(&turn.required("play")?)?);
             }
@@ -43,9 +44,9 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
 
 impl SiteReader<'_> {
     /// Reads `[[training]]`, after the scorecards.
-    pub(super) fn training_scenario(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[TRAINING], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn training_scenario(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[TRAINING], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
             let what = format!("training scenario {} has {} turns", name.value, spec.turns.len());
             return Err(value_error(what, format!("list 1 to {TURNS_MAX}"), name.location));

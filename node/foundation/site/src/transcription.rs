@@ -4,11 +4,12 @@ use strowger_model::site::{KeywordSpec, TranscriptionSpec};
 use strowger_model::transcript::Speaker;
 use strowger_model::transcript::phrase_match::Phrase;
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, one_of};
 use super::lookup::is_cleartext;
-use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::{bind, display};
 
@@ -138,16 +139,16 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn transcription(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(&[TRANSCRIPTION], &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        let url = part.location_of("url");
+    pub(super) fn transcription(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(&[TRANSCRIPTION], &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        let url_location = section.location_of("url");
         if let Some((what, _)) = rejection_reason(&spec.url, spec.allow_private) {
-            return Err(value_error(what, "use a public https URL, or add inside = true", url));
+            return Err(value_error(what, "use a public https URL, or add inside = true", url_location));
         }
-        if let Some(path) = part.text("secret_file")? {
+        if let Some(path) = section.text("secret_file")? {
             if is_cleartext(&spec.url) {
-                return Err(value_error("the API key would be sent unencrypted", "use an https URL", url));
+                return Err(value_error("the API key would be sent unencrypted", "use an https URL", url_location));
             }
             self.store_secret(TranscriptionSpec::secret(&name.value), &path)?;
             spec.has_secret = true;
@@ -163,9 +164,9 @@ impl SiteReader<'_> {
     }
 
     /// Reads `[[keyword]]`, after the endpoints and scorecards.
-    pub(super) fn keyword_rule(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[KEYWORD], &mut part)?;
-        let (name, site) = (read_name(&mut part, "name")?, &mut self.parsed.site);
+    pub(super) fn keyword_rule(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[KEYWORD], &mut section)?;
+        let (name, site) = (read_name(&mut section, "name")?, &mut self.parsed.site);
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
             (format!("has {} phrases", spec.phrases.len()), format!("list 1 to {PHRASES_MAX}"))
         } else if site.transcription.is_empty() {

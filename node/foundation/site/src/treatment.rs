@@ -4,11 +4,11 @@ use strowger_model::ids::QueueName;
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::{Callback, QueueSpec};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 use strowger_state::acd::treatment::find_overflow_loop;
 
 use super::keys::QueueKey;
-use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::read::{SiteReader, invalid_value, value_error};
 use super::{bind, display};
 
 /// Keys for the treatment of waiting callers, and for queue exits.
@@ -39,8 +39,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "advert",
         "\"news.wav\"",
         "message played when a caller presses `advert_key`; the queue position is kept",
-        |reader, queue, part| {
-            if let (Some(file), Some(key)) = (part.text("advert")?, part.text("advert_key")?) {
+        |reader, queue, section| {
+            if let (Some(file), Some(key)) = (section.text("advert")?, section.text("advert_key")?) {
                 queue.treatment.advert = Some((parse_dtmf(&key)?, reader.audio(&file)?));
             }
             Ok(())
@@ -57,8 +57,8 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "exit",
         "\"extension:1001\"",
         "destination for `exit_key`: any number `target`",
-        |reader, queue, part| {
-            if let (Some(to), Some(key)) = (part.text("exit")?, part.text("exit_key")?) {
+        |reader, queue, section| {
+            if let (Some(to), Some(key)) = (section.text("exit")?, section.text("exit_key")?) {
                 queue.treatment.exit = Some((parse_dtmf(&key)?, reader.exit_target(&to)?));
             }
             Ok(())
@@ -82,9 +82,9 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "max_wait_s",
         "300",
         "maximum wait before routing to `overflow`, up to 86400",
-        |reader, queue, part| {
-            let seconds = part.number("max_wait_s", 1..=86_400)?;
-            if let (Some(seconds), Some(to)) = (seconds, part.text("overflow")?) {
+        |reader, queue, section| {
+            let seconds = section.number("max_wait_s", 1..=86_400)?;
+            if let (Some(seconds), Some(to)) = (seconds, section.text("overflow")?) {
                 queue.treatment.max_wait = Some((seconds.value * 1_000, reader.exit_target(&to)?));
             }
             Ok(())
@@ -100,9 +100,9 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         "max_length",
         "50",
         "maximum waiting callers, up to 100000; further callers go straight to `overflow`",
-        |reader, queue, part| {
-            let max = part.number("max_length", 1..=100_000)?;
-            if let (Some(max), Some(to)) = (max, part.text("overflow")?) {
+        |reader, queue, section| {
+            let max = section.number("max_length", 1..=100_000)?;
+            if let (Some(max), Some(to)) = (max, section.text("overflow")?) {
                 let max = u32::try_from(max.value).unwrap_or(u32::MAX);
                 queue.treatment.max_length = Some((max, reader.exit_target(&to)?));
             }
@@ -212,10 +212,10 @@ fn callback_mut(queue: &mut QueueSpec) -> &mut Callback {
 }
 
 /// Checks a queue's treatment keys against each other.
-pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+pub(super) fn check(queue: &QueueSpec, section: &Section<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let fail = |key: &str, what: &str, next: &str| {
-        let location = part.location_of(key);
+        let location = section.location_of(key);
         Err(value_error(what, next, location))
     };
     let has_announcement = treatment.position || treatment.expected_wait;
@@ -243,17 +243,17 @@ pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), Operat
 
 /// Warns about keys that have no effect without another key. These are not errors because earlier releases accepted
 /// such sites.
-pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -> Vec<String> {
+pub(super) fn ineffective_key_warnings(queue: &QueueSpec, section: &Section<'_, '_>) -> Vec<String> {
     let treatment = &queue.treatment;
-    let is_silent = treatment.announce_ms == 0;
+    let announcements_off = treatment.announce_ms == 0;
     let is_unlimited = treatment.max_wait.is_none() && treatment.max_length.is_none();
     let keys = [
-        ("announce_position", is_silent && treatment.position, "`announce_s`"),
-        ("announce_wait", is_silent && treatment.expected_wait, "`announce_s`"),
+        ("announce_position", announcements_off && treatment.position, "`announce_s`"),
+        ("announce_wait", announcements_off && treatment.expected_wait, "`announce_s`"),
         ("overflow", is_unlimited, "`max_wait_s` or `max_length`"),
     ];
     let warnings = keys.into_iter().filter_map(|(key, is_ineffective, required)| {
-        let location = part.key_location(key).filter(|_| is_ineffective)?;
+        let location = section.key_location(key).filter(|_| is_ineffective)?;
         Some(format!("{location}: `{key}` has no effect without {required}"))
     });
     warnings.collect()

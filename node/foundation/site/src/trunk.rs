@@ -7,10 +7,10 @@ use strowger_model::ids::TrunkName;
 use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::site::{CallerId, RouteSpec, Target, WeightedEntry};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::keys::{TrunkKey, one_of};
-use super::read::{Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name, value_error};
 use super::{carrier, display, encryption, sources, tables, typos};
 use crate::limits;
 
@@ -154,13 +154,13 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 ];
 
 impl SiteReader<'_> {
-    pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = self.read_keys(tables::TRUNK, &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        self.trunk_account(&mut part, &name, &mut spec)?;
-        encryption::check_trunk(&part, &spec)?;
-        sources::check(&mut part, &spec)?;
-        self.trunk_rental(&mut part, &name.value)?;
+    pub(super) fn trunk(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = self.read_keys(tables::TRUNK, &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        self.trunk_account(&mut section, &name, &mut spec)?;
+        encryption::check_trunk(&section, &spec)?;
+        sources::check(&mut section, &spec)?;
+        self.trunk_rental(&mut section, &name.value)?;
         insert_unique(&mut self.parsed.site.trunks, "trunk", &name, spec)
     }
 

@@ -147,18 +147,18 @@ impl SiteReader<'_> {
     pub(super) fn tts_prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
         let invalid = |(what, next): (String, String)| value_error(what, next, &text.location);
         check_length(&text.value, &text.location)?;
-        let full = Utterance::new(self.voice.as_deref(), &text.value);
-        let language = full.language();
+        let whole_prompt = Utterance::new(self.voice.as_deref(), &text.value);
+        let language = whole_prompt.language();
         let segments = split_template(&text.value).ok_or_else(|| {
             let what = "unmatched brace in TTS text".to_owned();
             invalid((what, "enclose variables in braces, such as {order}".to_owned()))
         })?;
         let (mut parts, mut uses_prompt_set) = (Vec::with_capacity(segments.len()), false);
-        for part in segments {
-            parts.push(match part {
+        for segment in segments {
+            parts.push(match segment {
                 Segment::Variable(placeholder) => {
                     let (name, kind) = parse_placeholder(placeholder).map_err(invalid)?;
-                    let has_prompts = self.prepare_value_prompts(&full, kind, &text.location)?;
+                    let has_prompts = self.prepare_value_prompts(&whole_prompt, kind, &text.location)?;
                     uses_prompt_set |= has_prompts;
                     if language.is_none() && !has_prompts {
                         check_speakable(&name, kind).map_err(invalid)?;
@@ -166,9 +166,9 @@ impl SiteReader<'_> {
                     TextPart::Value { name, kind }
                 }
                 Segment::Literal(literal) => {
-                    let is_spoken = literal.contains(char::is_alphanumeric);
-                    let utterance = full.with_text(literal);
-                    let blob = is_spoken.then(|| self.synthesize(&utterance, &text.location));
+                    let is_speakable = literal.contains(char::is_alphanumeric);
+                    let utterance = whole_prompt.with_text(literal);
+                    let blob = is_speakable.then(|| self.synthesize(&utterance, &text.location));
                     TextPart::Fixed { text: literal.to_owned(), audio: blob.transpose()?.map(|(blob, _)| blob) }
                 }
             });
@@ -176,7 +176,7 @@ impl SiteReader<'_> {
         let audio = match &parts[..] {
             [TextPart::Fixed { audio: Some(blob), .. }] => *blob,
             _ => {
-                let text = format!("{SITE_TTS_PREFIX}{} {}", full.voice, text.value);
+                let text = format!("{SITE_TTS_PREFIX}{} {}", whole_prompt.voice, text.value);
                 BlobId(*blake3::hash(text.as_bytes()).as_bytes())
             }
         };
@@ -186,7 +186,7 @@ impl SiteReader<'_> {
             text: Some(TextSpec {
                 voice: self.voice.clone(),
                 language,
-                prompt_set: uses_prompt_set.then(|| full.language_code().to_owned()),
+                prompt_set: uses_prompt_set.then(|| whole_prompt.language_code().to_owned()),
                 parts,
             }),
         })

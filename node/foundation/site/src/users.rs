@@ -20,9 +20,9 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
     "name",
     "\"Anna Meyer\"",
     "display name on internal calls; defaults to the name that the phone sends",
-    |_, extension, part| {
-        if part.key_location("name").is_some() {
-            extension.name = Some(read_label(part, "name")?.value);
+    |_, extension, section| {
+        if section.key_location("name").is_some() {
+            extension.name = Some(read_label(section, "name")?.value);
         }
         Ok(())
     },
@@ -40,7 +40,7 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
 )
 .since(1);
 
-/// The same table as CSV, without the passwords; `None` if it cannot be read.
+/// An extension table as CSV, without its passwords; `None` if it cannot be read.
 pub(super) fn without_passwords(site: &Site, bytes: &[u8]) -> Option<Vec<u8>> {
     let (mut users, _) = read_table(site, "", bytes).ok()?;
     users.iter_mut().for_each(|user| user.password = None);

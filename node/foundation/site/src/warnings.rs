@@ -15,9 +15,9 @@ use super::{call_limits, describe, range, typos};
 pub fn warnings(site: &Site) -> Vec<String> {
     let mut lines: Vec<String> = shadowed_extensions(site).into_iter().collect();
     lines.extend(missing_emergency_numbers(site));
-    let unanswered = site.local_emergency.iter();
-    let unanswered = unanswered.filter(|number| !site.numbers.contains_key(*number));
-    lines.extend(unanswered.map(|number| {
+    let unmatched = site.local_emergency.iter();
+    let unmatched = unmatched.filter(|number| !site.numbers.contains_key(*number));
+    lines.extend(unmatched.map(|number| {
         format!("emergency_here lists {number}, but no internal number matches it: calls go to emergency services")
     }));
     lines.extend(unreachable_ring_groups(site));
@@ -39,8 +39,8 @@ pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     let reports = site.reports.values().flat_map(|report| &report.email);
     let mailboxes = site.mailboxes.all.values();
     let mailboxes = mailboxes.filter_map(|mailbox| mailbox.email.as_ref());
-    let owners = site.targets.values().flat_map(|target| &target.email);
-    let recipients: BTreeSet<&str> = reports.chain(mailboxes).chain(owners).map(String::as_str).collect();
+    let kpi_recipients = site.targets.values().flat_map(|target| &target.email);
+    let recipients: BTreeSet<&str> = reports.chain(mailboxes).chain(kpi_recipients).map(String::as_str).collect();
     let first = recipients.first()?;
     let others = match recipients.len() {
         1 => String::new(),
@@ -78,14 +78,14 @@ fn unroutable_callbacks(site: &Site) -> Vec<String> {
     if site.trunks.is_empty() {
         return Vec::new();
     }
-    let may_match = |route: &RouteSpec, start: &str| {
-        route.permits(None) && (start.starts_with(&route.prefix) || route.prefix.starts_with(start))
+    let may_match = |route: &RouteSpec, dial_prefix: &str| {
+        route.permits(None) && (dial_prefix.starts_with(&route.prefix) || route.prefix.starts_with(dial_prefix))
     };
     let numbering = &site.numbering;
     let common_prefixes = ["+", &numbering.trunk_prefix, &numbering.international_prefix];
     let has_outbound = site.routes.iter().any(|route| {
         route.permits(None) && route.strip >= route.prefix.len()
-            || common_prefixes.iter().any(|start| may_match(route, start))
+            || common_prefixes.iter().any(|dial_prefix| may_match(route, dial_prefix))
     });
     let lines = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;
@@ -350,10 +350,10 @@ mod tests {
     }
 
     #[test]
-    fn warns_about_typos_and_unanswered_local_emergency_numbers() {
+    fn warns_about_typos_and_unmatched_local_emergency_numbers() {
         let typo = warnings_for("10S0", "");
         assert!(typo.contains("did you mean 1050?"), "{typo}");
-        let unanswered = warnings_for("1001", "emergency_here = [\"112\"]");
-        assert!(unanswered.contains("emergency_here lists 112"), "{unanswered}");
+        let unmatched = warnings_for("1001", "emergency_here = [\"112\"]");
+        assert!(unmatched.contains("emergency_here lists 112"), "{unmatched}");
     }
 }

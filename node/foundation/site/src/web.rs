@@ -3,13 +3,13 @@
 use rustls::pki_types::DnsName;
 use strowger_model::site::{TurnSpec, Web};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::bind;
 use super::credential::single_line;
 use super::keys::SiteKey;
 use super::lookup::check_address;
-use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, insert_unique, invalid_value, read_name, value_error};
 use crate::limits;
 
 type WebKey = SiteKey<Web>;
@@ -72,20 +72,20 @@ fn parse_turn_uri(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        self.parsed.site.web = Some(self.read_keys(&[WEB], &mut part)?);
+    pub(super) fn web(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        self.parsed.site.web = Some(self.read_keys(&[WEB], &mut section)?);
         Ok(())
     }
 
-    pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[TURN], &mut part)?;
-        let name = read_name(&mut part, "name")?;
+    pub(super) fn turn(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[TURN], &mut section)?;
+        let name = read_name(&mut section, "name")?;
         let others: usize = self.parsed.site.turn.values().map(|other| other.urls.len()).sum();
         if spec.urls.is_empty() || others + spec.urls.len() > limits::TURN_URLS_MAX {
             let next = format!("list at least one per server, and at most {} in all", limits::TURN_URLS_MAX);
             return Err(value_error("invalid number of TURN `urls`", next, name.location));
         }
-        self.store_secret(TurnSpec::secret(&name.value), &part.required("secret_file")?)?;
+        self.store_secret(TurnSpec::secret(&name.value), &section.required("secret_file")?)?;
         insert_unique(&mut self.parsed.site.turn, "TURN server", &name, spec)
     }
 }

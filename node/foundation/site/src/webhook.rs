@@ -7,11 +7,11 @@ use strowger_model::ids::WebhookName;
 use strowger_model::site::WebhookSpec;
 use strowger_platform::egress::{is_internal, signing_key};
 use strowger_platform::operator_error::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::carrier::parse_password;
 use super::keys::SiteKey;
-use super::read::{Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
+use super::read::{SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error};
 use super::{bind, display};
 use crate::limits;
 
@@ -121,9 +121,9 @@ pub(super) fn rejection_reason(url: &str, allow_private: bool) -> Option<(&'stat
 fn check_event_type(text: &Located<String>) -> Result<(), OperatorError> {
     let stem = text.value.strip_suffix('*').unwrap_or(&text.value);
     let is_valid_char = |c: char| c.is_ascii_lowercase() || matches!(c, '.' | '_');
-    let is_family = stem.ends_with('.') && stem.len() > 1;
+    let is_type_prefix = stem.ends_with('.') && stem.len() > 1;
     let is_well_formed = stem.chars().all(is_valid_char) && text.value.len() <= 64;
-    if is_well_formed && (is_family == text.value.ends_with('*')) && !stem.is_empty() {
+    if is_well_formed && (is_type_prefix == text.value.ends_with('*')) && !stem.is_empty() {
         return Ok(());
     }
     let next = "use a type such as call.ended or call.*; see `strowger events`";
@@ -131,14 +131,14 @@ fn check_event_type(text: &Located<String>) -> Result<(), OperatorError> {
 }
 
 impl SiteReader<'_> {
-    pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let spec = self.read_keys(&[WEBHOOK], &mut part)?;
-        let name = read_name(&mut part, "name")?;
-        let location = part.location_of("url");
+    pub(super) fn webhook(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
+        let spec = self.read_keys(&[WEBHOOK], &mut section)?;
+        let name = read_name(&mut section, "name")?;
+        let location = section.location_of("url");
         if let Some((what, next)) = rejection_reason(&spec.url, spec.allow_private) {
             return Err(value_error(what, next, location));
         }
-        let path = part.required("secret_file")?;
+        let path = section.required("secret_file")?;
         let secret = parse_password(&path, self.attachment(&path)?)?;
         check_signing_secret(&path, &secret)?;
         let webhook_name = WebhookName::from(name.value.as_str());

@@ -5,14 +5,15 @@ use std::net::IpAddr;
 use strowger_model::cluster::zone;
 use strowger_model::site::{FailoverMode, Site};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 use strowger_state::State;
 
 use super::display;
-use super::read::{Part, invalid_value, value_error};
+use super::read::{invalid_value, value_error};
 
 /// Reads `preferred_zones`, after `service_addresses` and `takeover`.
-pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
-    for (address, name) in part.named_texts("preferred_zones")? {
+pub(super) fn read(site: &mut Site, section: &mut Section<'_, '_>) -> Result<(), OperatorError> {
+    for (address, name) in section.named_texts("preferred_zones")? {
         if site.failover == FailoverMode::Reinvite {
             let what = "addresses do not move with takeover = \"reinvite\"";
             return Err(value_error(what, "remove `preferred_zones`", address.location));
@@ -36,13 +37,13 @@ pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
     let problem = |(address, name): (&IpAddr, &String)| {
         let primary = state.primary_address(*address);
         let mut group = site.preferred_zones.iter().filter(|(address, _)| state.primary_address(**address) == primary);
-        let (anchor, effective) = site.preferred_zones.get_key_value(&primary).or_else(|| group.next())?;
+        let (governing_address, effective) = site.preferred_zones.get_key_value(&primary).or_else(|| group.next())?;
         let reason = if serving.is_empty() {
             "no call-carrying node has a zone".to_owned()
         } else if !serving.contains(name.as_str()) {
             format!("the call-carrying nodes are in {}", display::list(serving.iter()))
         } else if effective != name {
-            format!("it fails over together with {anchor}, which prefers \"{effective}\"")
+            format!("it fails over together with {governing_address}, which prefers \"{effective}\"")
         } else {
             return None;
         };

@@ -347,7 +347,7 @@ impl<'w> Audit<'w> {
             summary.first_due = summary.first_due.into_iter().chain(case.content.due).min();
             summary.next_check_at = summary.next_check_at.into_iter().chain(case.next_date()).min();
         }
-        let found = self.state.case_sums.values();
+        let found = self.state.case_summaries.values();
         let found: BTreeMap<KindName, CaseSummaryRow> = found.map(|row| (row.kind.clone(), row.clone())).collect();
         if found != expected {
             return Err(format!("{found:?} instead of {expected:?}"));

@@ -62,7 +62,7 @@ impl Engine {
     /// Dials the customer and reserves the agent.
     pub(crate) fn begin_callback_attempt(&mut self, origin: CallId, agent: &AgentId) {
         let now = self.state.meta.now;
-        let Some(anchor) = self.pick_anchor() else {
+        let Some(anchor) = self.pick_source_address() else {
             return self.back_off_callback(origin);
         };
         let id = CallId(self.mint_id());

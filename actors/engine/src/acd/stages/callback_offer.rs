@@ -55,7 +55,8 @@ impl Engine {
         let key = (row.tenant.clone(), agent.clone());
         let queue = (row.tenant.clone(), row.queue.clone());
         let targets = self.agent_targets(&key);
-        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty() || self.has_external_phone(&key)) else {
+        let Some(anchor) = self.pick_source_address().filter(|_| !targets.is_empty() || self.has_external_phone(&key))
+        else {
             return self.back_off_callback(origin);
         };
         let id = CallId(self.mint_id());

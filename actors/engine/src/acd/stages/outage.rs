@@ -77,7 +77,7 @@ impl Engine {
             data: call.data.clone(),
             ..CallbackRow::new(id, queue.0, queue.1, call.from.clone(), call.to.clone(), now)
         };
-        self.emit_callback_taken(id, &row.queue, &row.from.number);
+        self.emit_callback_scheduled(id, &row.queue, &row.from.number);
         // A repeated request adds no second callback, but does replace a suspended one.
         let earlier = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let state = earlier.and_then(|earlier| self.state.callbacks.get(&earlier)).map(|row| &row.state);

@@ -54,7 +54,7 @@ impl StageHandler for Waiting {
                 skipped.until = skipped.until.filter(|until| *until > now);
             }
         }
-        engine.advance_rule_steps(call);
+        engine.advance_skill_relaxation(call);
         // Deferred until the other callers are assigned, because silent guests get only spare agents.
         engine.state.batch.silent_guest_checks.push(call);
     }

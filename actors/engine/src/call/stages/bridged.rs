@@ -103,7 +103,7 @@ impl Engine {
         }
         // These deadlines were ignored while the call was bridged.
         self.state.set_deadline(now, Deadline::Wait(id));
-        self.advance_rule_steps(id);
+        self.advance_skill_relaxation(id);
         self.arm_guest_media_timer(id);
     }
 }

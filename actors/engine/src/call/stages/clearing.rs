@@ -96,9 +96,9 @@ impl Engine {
     /// Closes a call whose owner has not cleared its legs in time.
     pub(crate) fn on_clearing_deadline(&mut self, id: CallId) {
         let clearing_call = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
-        if let Some(clearing_call) = clearing_call.map(|call| call.ending) {
+        if let Some(ending) = clearing_call.map(|call| call.ending) {
             self.warn_unreleased_channels(id);
-            self.close_call(id, clearing_call.unwrap_or((Disposition::Failed, Cause::FAILURE)));
+            self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
         }
     }
 
@@ -152,9 +152,9 @@ impl Engine {
         {
             (cdr.access_code_len, cdr.is_undialled_outbound) = (length, true);
         }
-        let talk_time_facts = self.count_talk_time(call, HandlingPeriod::for_call(call, self.state.meta.now).talk_ms);
+        let talk_events = self.count_talk_time(call, HandlingPeriod::for_call(call, self.state.meta.now).talk_ms);
         let survey_events = self.count_survey(call);
-        cdr.counted.extend(talk_time_facts.into_iter().chain(survey_events));
+        cdr.counted.extend(talk_events.into_iter().chain(survey_events));
         self.track_abandoned(call, &cdr);
         cdr.client = self.client_in_queue(call, None);
         if self.has_level(2) {
@@ -294,10 +294,10 @@ impl Engine {
         if positions.is_empty() {
             self.state.waiting.remove(&key);
         }
-        if let Some(line) = self.state.lines.get_mut(&key) {
-            line.remove(queue_entry.priority, queue_entry.since, queue_entry.order);
-            if line.is_empty() {
-                self.state.lines.remove(&key);
+        if let Some(priority_index) = self.state.priority_indexes.get_mut(&key) {
+            priority_index.remove(queue_entry.priority, queue_entry.since, queue_entry.order);
+            if priority_index.is_empty() {
+                self.state.priority_indexes.remove(&key);
             }
         }
         if matches!(disposition, Disposition::Abandoned | Disposition::NodeLost) {

@@ -8,29 +8,29 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    /// Bridges the caller with leg `far`; other phones stop ringing.
-    pub(crate) fn bridge(&mut self, id: CallId, far: LegId) {
+    /// Bridges the caller with `far_leg`; other phones stop ringing.
+    pub(crate) fn bridge(&mut self, id: CallId, far_leg: LegId) {
         let now = self.state.meta.now;
         self.transfer_succeeded(id);
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.stage = Stage::bridged(far);
-        let rule = call.leg(far).and_then(|leg| leg.record);
+        call.stage = Stage::bridged(far_leg);
+        let rule = call.leg(far_leg).and_then(|leg| leg.record);
         call.recording.inherited = call.recording.inherited.max(rule);
         call.answered_at.get_or_insert(now);
-        let near = call.caller().map(|leg| leg.id);
+        let caller_leg = call.caller().map(|leg| leg.id);
         for leg in &mut call.legs {
-            if Some(leg.id) == near || leg.id == far {
+            if Some(leg.id) == caller_leg || leg.id == far_leg {
                 leg.desired = DesiredLegState::Answer;
             } else if leg.is_live() && leg.desired != DesiredLegState::Answer && !leg.is_monitor() {
                 leg.desired = DesiredLegState::End(Cause::ANSWERED_ELSEWHERE);
             }
         }
-        self.assign_transferred_call(id, far);
+        self.assign_transferred_call(id, far_leg);
         let call = self.state.calls.get(&id);
         let agent = call.and_then(|call| call.agent.as_ref().map(ToString::to_string));
-        self.event("call.bridged", id, [("leg", far.to_string().into()), ("agent", agent.into())]);
+        self.event("call.bridged", id, [("leg", far_leg.to_string().into()), ("agent", agent.into())]);
     }
 
     /// Connects an answered leg to the consulting party if there is one, otherwise to the caller or transferee.

@@ -370,11 +370,11 @@ impl Engine {
         if via.is_none() {
             return self.ring(id, &role, targets);
         }
-        let refused = self.add_legs(id, &role, targets, via);
-        if refused.is_none() {
+        let failure = self.add_legs(id, &role, targets, via);
+        if failure.is_none() {
             self.restart_ring_timeout(id);
         }
-        refused
+        failure
     }
 
     /// Follows an extension's forwarding for condition `when`, falling back to its voicemail. Returns false if neither
@@ -412,9 +412,9 @@ impl Engine {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let mut batch: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
-        let (mut is_full, mut rings_external) = (false, false);
+        let (mut is_batch_complete, mut rings_external) = (false, false);
         for member in spec.ring_order().into_iter().skip(group.members_tried) {
-            if is_full {
+            if is_batch_complete {
                 break;
             }
             group.members_tried += 1;
@@ -423,19 +423,19 @@ impl Engine {
                 GroupMember::External(to) => {
                     rings_external |=
                         self.ring_external_number(id, to, spec.confirm, group.forwarded.as_ref()).is_some();
-                    is_full = rings_external && spec.ring == RingOrder::Sequential;
+                    is_batch_complete = rings_external && spec.ring == RingOrder::Sequential;
                     continue;
                 }
             };
             if self.can_ring_member(id, &key) {
                 // If this phone may be offline, ring the next member in parallel.
-                is_full = spec.ring == RingOrder::Sequential && !self.is_unresponsive(&key);
+                is_batch_complete = spec.ring == RingOrder::Sequential && !self.is_unresponsive(&key);
                 let targets = self.extension_targets(&key);
                 batch.push((key.1, targets));
             }
         }
         if batch.is_empty() && !rings_external {
-            return self.leave_group(id, &group, spec.otherwise.as_ref());
+            return self.route_to_group_fallback(id, &group, spec.otherwise.as_ref());
         }
         let until = self.state.meta.now.plus(spec.ring_ms);
         let forwarded = group.forwarded.clone();
@@ -448,7 +448,7 @@ impl Engine {
     }
 
     /// Routes an unanswered group call to the group's fallback target.
-    fn leave_group(
+    fn route_to_group_fallback(
         &mut self,
         id: CallId,
         group: &GroupRing,
@@ -726,8 +726,8 @@ impl Engine {
         });
         call.answer_first_leg();
         let key = (call.tenant.clone(), queue);
-        let line = self.state.lines.entry(key.clone()).or_default();
-        line.insert(priority, since, order);
+        let priority_index = self.state.priority_indexes.entry(key.clone()).or_default();
+        priority_index.insert(priority, since, order);
         self.state.waiting.entry(key.clone()).or_default().insert(order, id);
         if !entry.is_failover_requeue {
             self.start_route_wait(id, &key);
@@ -737,7 +737,7 @@ impl Engine {
         }
         self.state.batch.external_crm.callers.push((id, None));
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
-        self.advance_rule_steps(id);
+        self.advance_skill_relaxation(id);
         self.arm_guest_media_timer(id);
         let queue_entry = self.state.calls.queue_entry(id);
         if let Some(agent) = queue_entry.and_then(|queue_entry| queue_entry.preferred.clone()) {

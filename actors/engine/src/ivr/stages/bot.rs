@@ -54,14 +54,14 @@ impl Engine {
         let (bot, run) = (call.bot_session()?.bot.clone(), call.ivr()?.run.clone());
         let site = self.site(&call.tenant)?;
         let step = run.bot_step(site).into_iter();
-        let listed = step.flat_map(|step| step.handover.iter().chain([&step.otherwise])).find_map(|exit| {
+        let exit_target = step.flat_map(|step| step.handover.iter().chain([&step.otherwise])).find_map(|exit| {
             let IvrTarget::To(target) = exit else {
                 return None;
             };
             let is_number = matches!(target, Target::External(number) if number == to);
             (is_number || exit.to_string() == to).then(|| target.clone())
         });
-        let Some(target) = listed.or_else(|| internal_target(site, to)) else {
+        let Some(target) = exit_target.or_else(|| internal_target(site, to)) else {
             return Some(Err(Rejection::NoBotDestination(to.to_owned())));
         };
         let status = BotStatus::Handover(IvrTarget::To(target.clone()).to_string());

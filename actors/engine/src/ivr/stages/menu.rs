@@ -25,9 +25,9 @@ impl StageHandler for Ivr {
 }
 
 impl Engine {
-    pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &IvrInput) {
-        let is_handled = self.handle_secure_dtmf_input(id, (leg, prompt), answer)
-            || self.handle_voicemail_input(id, (leg, prompt), answer);
+    pub(crate) fn handle_menu_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), input: &IvrInput) {
+        let is_handled = self.handle_secure_dtmf_input(id, (leg, prompt), input)
+            || self.handle_voicemail_input(id, (leg, prompt), input);
         if is_handled {
             return;
         }
@@ -48,7 +48,7 @@ impl Engine {
         };
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         let IvrTransition { chosen, next } = if ivr.matches_site(&site) {
-            run.handle_input(&site, &is_open, answer)
+            run.handle_input(&site, &is_open, input)
         } else {
             run.restart(&site, &is_open)
         };
@@ -57,7 +57,7 @@ impl Engine {
             self.remember_menu(id, &run);
         }
         if let Some(lookup) = pending_lookup {
-            let outcome = match answer {
+            let outcome = match input {
                 IvrInput::Found(_) => "found",
                 IvrInput::NotFound => "unknown",
                 IvrInput::NoInput
@@ -88,7 +88,7 @@ impl Engine {
     }
 
     /// Handles input or a timeout at a voicemail prompt. Returns false if the call is not in voicemail.
-    fn handle_voicemail_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &IvrInput) -> bool {
+    fn handle_voicemail_input(&mut self, id: CallId, (leg, prompt): (LegId, u32), input: &IvrInput) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
             return false;
@@ -98,12 +98,12 @@ impl Engine {
         if is_caller_leg && call.prompts == prompt {
             match call.stage.clone() {
                 Stage::VoicemailDeposit(deposit) => {
-                    let zeroed_out = self.zero_out(id, &deposit, answer);
+                    let zeroed_out = self.zero_out(id, &deposit, input);
                     if !zeroed_out {
-                        self.handle_deposit_input(id, deposit, answer);
+                        self.handle_deposit_input(id, deposit, input);
                     }
                 }
-                Stage::VoicemailRetrieval(retrieval) => self.handle_retrieval_input(id, retrieval, answer),
+                Stage::VoicemailRetrieval(retrieval) => self.handle_retrieval_input(id, retrieval, input),
                 _ => {}
             }
         }
@@ -154,8 +154,8 @@ impl Engine {
         }
     }
 
-    /// A spoken answer has been replicated, or replication timed out. A silent recording is discarded and counts as no
-    /// input.
+    /// A recorded answer has been replicated, or replication timed out. A silent recording is discarded and counts as
+    /// no input.
     fn recorded_answer_replicated(&mut self, id: CallId, ivr: Ivr, is_silent: bool) {
         let Some(recorded) = &ivr.recording else {
             return;

@@ -1,6 +1,6 @@
-//! Spoken answers, recorded by a flow's `record` step.
+//! Recorded answers: the caller's audio, captured by a flow's `record` step.
 //!
-//! Invariants: a recording has a row from the start, so that another node can continue it; all spoken answers share a
+//! Invariants: a recording has a row from the start, so that another node can continue it; all recorded answers share a
 //! total duration quota, of which unauthenticated callers may use only part; a mailbox receives the message only once
 //! the caller has left the step.
 
@@ -74,7 +74,7 @@ impl Engine {
         run.finish_recording(site, &is_open, result).next
     }
 
-    /// Takes the spoken answer out of the call row.
+    /// Takes the recorded answer out of the call row.
     pub(crate) fn take_recorded_answer(&mut self, id: CallId) -> Option<RecordedAnswer> {
         self.state.calls.get(&id)?.ivr()?.recording.as_ref()?;
         match &mut self.state.calls.get_mut(&id)?.stage {
@@ -188,7 +188,7 @@ impl Engine {
         }
     }
 
-    /// Records the caller's DTMF choice or spoken answer in the CDR and emits an event.
+    /// Adds the caller's DTMF choice or recorded answer to the CDR and emits an event.
     pub(crate) fn record_menu_choice(&mut self, id: CallId, choice: String) {
         let call = self.state.calls.get_mut(&id);
         let Some(last) = call.and_then(|call| call.menus.last_mut()) else {

@@ -144,7 +144,7 @@ impl Engine {
         &mut self,
         id: CallId,
         (leg, prompt): (LegId, u32),
-        answer: &IvrInput,
+        input: &IvrInput,
     ) -> bool {
         let call = self.state.calls.get(&id);
         let Some((call, capture)) = call.and_then(|call| Some((call, call.secure_dtmf()?))) else {
@@ -154,7 +154,7 @@ impl Engine {
         if !is_current || capture.outcome.is_some() {
             return true;
         }
-        let outcome = match answer {
+        let outcome = match input {
             IvrInput::Code { is_valid: true } | IvrInput::Found(_) => SecureDtmfOutcome::Valid,
             IvrInput::Unchecked => SecureDtmfOutcome::Unchecked,
             IvrInput::NoInput => SecureDtmfOutcome::Missing,

@@ -57,7 +57,7 @@ impl StageHandler for Conference {
 
 impl Engine {
     /// Merges a consultation into a three-way conference. Returns false unless the consulted party has answered.
-    pub(crate) fn conference_consulted(&mut self, id: CallId) -> bool {
+    pub(crate) fn merge_consultation(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let parties = self.state.calls.get(&id).and_then(|call| {
             let initiator = call.consulting_leg()?;
@@ -249,10 +249,10 @@ impl Engine {
             }
         }
         let is_serving_agent = matches!(&leg.role, LegRole::Agent(agent) if call.agent.as_ref() == Some(agent));
-        let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
+        let is_served_party = was_first && (call.agent.is_some() || call.transfers.is_empty());
         // The agent of a campaign call is its caller.
         let is_campaign_agent = leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
-        if is_serving_agent || is_served || is_campaign_agent && self.has_level(3) {
+        if is_serving_agent || is_served_party || is_campaign_agent && self.has_level(3) {
             self.close_talk_segment(id, leg);
         }
         self.party_event(id, "call.party_left", leg.id);
@@ -281,8 +281,8 @@ impl Engine {
         let tenant = call.tenant.clone();
         let is_open_join =
             |last: &Transfer| last.progress == TransferProgress::Finished(Cause::JOINED) && last.period.is_none();
-        let is_recorded = call.transfers.last().is_some_and(is_open_join);
-        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_recorded) {
+        let has_transfer_entry = call.transfers.last().is_some_and(is_open_join);
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !has_transfer_entry) {
             call.transfers.push(Transfer {
                 progress: TransferProgress::Finished(Cause::JOINED),
                 since: now.before(limits::TRANSFER_GRACE_MS),

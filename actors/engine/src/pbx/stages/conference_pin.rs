@@ -34,7 +34,8 @@ impl StageHandler for ConferencePin {
             return;
         }
         let row = engine.state.calls.get(&call);
-        let mode = row.and_then(|row| engine.pin_for(row, row.caller().filter(|leg| leg.answered_at.is_some())?.id));
+        let mode = row
+            .and_then(|row| engine.conference_pin_mode(row, row.caller().filter(|leg| leg.answered_at.is_some())?.id));
         if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty()) {
             engine.enter_room(call, false);
         } else {
@@ -61,11 +62,11 @@ impl Engine {
         if spec.personal && room_call.is_none_or(|room_call| room_call.connected_legs().next().is_none()) {
             return Some(Cause::EMPTY_ROOM);
         }
-        let is_closed = room_call.is_some_and(|room_call| {
+        let is_locked_or_full = room_call.is_some_and(|room_call| {
             is_locked(room_call)
                 || self.is_full_for(call, room_call, participant_capacity(room_call, spec.max_participants))
         });
-        is_closed.then_some(Cause::BUSY)
+        is_locked_or_full.then_some(Cause::BUSY)
     }
 
     /// Whether a room of this `capacity` has no slot for the call's first leg. A single extension may occupy only a few
@@ -128,7 +129,7 @@ impl Engine {
         let call = self.state.calls.get(&id);
         let needs_pin = call.is_some_and(|call| {
             let first = call.caller().map(|first| first.id);
-            first.is_some_and(|first| self.pin_for(call, first).is_some())
+            first.is_some_and(|first| self.conference_pin_mode(call, first).is_some())
         });
         if !needs_pin {
             self.enter_room(id, false);
@@ -141,7 +142,7 @@ impl Engine {
         }
         let until = self.state.meta.now.plus(limits::PIN_TIMEOUT_MS);
         let call = self.state.calls.get(&id);
-        if call.is_none_or(|call| self.pin_for(call, leg).is_none()) {
+        if call.is_none_or(|call| self.conference_pin_mode(call, leg).is_none()) {
             return;
         }
         if is_correct {
@@ -164,7 +165,7 @@ impl Engine {
     }
 
     pub(crate) fn moderator_pin_entered(&mut self, id: CallId, leg: LegId) {
-        let mode = self.state.calls.get(&id).and_then(|call| self.pin_for(call, leg));
+        let mode = self.state.calls.get(&id).and_then(|call| self.conference_pin_mode(call, leg));
         if matches!(mode, Some(InCallDtmfMode::RoomPins { .. })) {
             self.enter_room(id, true);
         }

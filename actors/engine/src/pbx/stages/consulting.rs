@@ -69,7 +69,7 @@ impl Engine {
                 self.handle_refer(id, (leg, 0), digits, TransferMode::AttendedInCall);
             }
         } else if is_join_code && call.consulting_leg() == Some(leg) {
-            self.conference_consulted(id);
+            self.merge_consultation(id);
         } else if is_transfer_code && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg)) {
             self.cancel_consult(id);
         } else if is_transfer_code {

@@ -31,8 +31,8 @@ impl StageHandler for Originating {
         if row.is_some_and(|row| !row.legs.iter().any(is_ringing)) {
             // Do not report the phone's cause on campaign or case calls, where it would be mistaken for the customer's
             // response.
-            let is_plain = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
-            let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
+            let reports_cause = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
+            let ending = match ended.cause.filter(|cause| reports_cause && cause.status >= 400) {
                 Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),
                 Some(cause) => (Disposition::Abandoned, cause),
                 None => UNANSWERED,

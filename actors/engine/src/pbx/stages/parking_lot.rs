@@ -76,7 +76,7 @@ impl Engine {
         self.site(&parked.tenant)?.parking.get(slot).filter(|spec| spec.announce_call)?;
         let extension = self.party_at(parked, parked.leg(announcement.leg)?).extension?;
         let targets = self.extension_targets(&(parked.tenant.clone(), extension.clone()));
-        let (address, epoch, node) = self.pick_anchor().filter(|_| !targets.is_empty())?;
+        let (address, epoch, node) = self.pick_source_address().filter(|_| !targets.is_empty())?;
         let from = Caller::from_extension(extension.clone());
         let arrived = CallArrived::new(parked.tenant.clone(), address, node, epoch, from, slot.to_owned());
         let mut call = self.new_call(arrived);

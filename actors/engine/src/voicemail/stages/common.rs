@@ -37,8 +37,8 @@ pub(crate) enum RecordTransition<S> {
 }
 
 /// Whether the input is a digit other than #, which does not stop the recording.
-fn continues_recording(answer: &IvrInput) -> bool {
-    matches!(answer, IvrInput::Digit(key) if key.as_char() != END)
+fn continues_recording(input: &IvrInput) -> bool {
+    matches!(input, IvrInput::Digit(digit) if digit.as_char() != END)
 }
 
 impl Engine {
@@ -53,12 +53,12 @@ impl Engine {
         &mut self,
         id: CallId,
         (stage, capture): (S, VoiceCapture),
-        answer: &IvrInput,
+        input: &IvrInput,
     ) -> RecordTransition<S> {
         if capture.is_done {
             return RecordTransition::Replicating;
         }
-        let capture = if continues_recording(answer) { Some(capture) } else { self.finish_voice_capture(id, capture) };
+        let capture = if continues_recording(input) { Some(capture) } else { self.finish_voice_capture(id, capture) };
         match capture {
             Some(capture) => RecordTransition::Continue(stage.with_record_phase(capture, None)),
             None => RecordTransition::TooShort(stage),

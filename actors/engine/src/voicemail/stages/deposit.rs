@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn handle_deposit_input(&mut self, id: CallId, deposit: VoicemailDeposit, answer: &IvrInput) {
+    pub(crate) fn handle_deposit_input(&mut self, id: CallId, deposit: VoicemailDeposit, input: &IvrInput) {
         match deposit.step {
             // The mailbox may have filled up during the greeting.
             DepositStep::Greeting if !self.accepts_voicemail_from(id, &deposit.mailbox) => {
@@ -97,7 +97,7 @@ impl Engine {
                     self.set_deposit_stage(id, deposit);
                 }
             }
-            DepositStep::Recording(capture) => match self.handle_record_input(id, (deposit, capture), answer) {
+            DepositStep::Recording(capture) => match self.handle_record_input(id, (deposit, capture), input) {
                 RecordTransition::Replicating => {}
                 RecordTransition::Continue(deposit) => self.set_deposit_stage(id, deposit),
                 RecordTransition::TooShort(deposit) => self.announce_deposit_result(id, deposit, false),

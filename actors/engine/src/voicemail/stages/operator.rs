@@ -10,8 +10,8 @@ use crate::Engine;
 impl Engine {
     /// Routes the caller to the operator if they pressed 0, delivering any partial message. Returns false for other
     /// input, or if the mailbox has no operator.
-    pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, answer: &IvrInput) -> bool {
-        let is_zero = matches!(answer, IvrInput::Digit(key) if key.as_char() == '0');
+    pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, input: &IvrInput) -> bool {
+        let is_zero = matches!(input, IvrInput::Digit(digit) if digit.as_char() == '0');
         let call = self.state.calls.get(&id).filter(|_| is_zero);
         let Some(operator) = call.and_then(|call| self.deposit_operator(call, deposit)).cloned() else {
             return false;

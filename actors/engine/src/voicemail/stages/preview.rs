@@ -88,19 +88,19 @@ impl Engine {
     fn preview_interrupted(&mut self, id: CallId, preview: &VoicemailPreview) {
         let row = self.callback_of_call(id);
         let row = row.filter(|row| row.reached_agent || self.barred_callback_language(row).is_some());
-        let Some(origin) = row.map(|row| row.id) else {
+        let Some(callback_id) = row.map(|row| row.id) else {
             return;
         };
         if !self.has_heard_most(preview) {
             return;
         }
         self.mark_recording_heard(preview.message);
-        let row = self.state.callbacks.get(&origin);
+        let row = self.state.callbacks.get(&callback_id);
         // The customer may have left another message.
         let is_last = row.is_some_and(|row| self.unplayed_voicemail(row).is_none());
         if is_last && !self.cancel_redundant_callback(id) {
-            self.drop_callback(origin);
-            self.event("callback.given_up", origin, []);
+            self.drop_callback(callback_id);
+            self.event("callback.given_up", callback_id, []);
         }
     }
 
@@ -127,11 +127,11 @@ impl Engine {
     pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
         let row = self.callback_of_call(id);
         let found = row.and_then(|row| Some((row.id, self.barred_callback_language(row)?)));
-        let Some((origin, language)) = found else {
+        let Some((callback_id, language)) = found else {
             return false;
         };
-        self.drop_callback(origin);
-        self.event("callback.given_up", origin, []);
+        self.drop_callback(callback_id);
+        self.event("callback.given_up", callback_id, []);
         self.announce_and_hang_up(id, (language, Announcement::CallbackSkipped), ANSWERED);
         true
     }

@@ -159,14 +159,14 @@ impl Engine {
             return;
         };
         let keys: Vec<_> = retrieval.mailboxes().map(|name| (call.tenant.clone(), name.clone())).collect();
-        let first = self
-            .first_own_voicemail(&(call.tenant.clone(), retrieval.mailbox.clone()))
+        let first_visible_id = self
+            .first_visible_voicemail_id(&(call.tenant.clone(), retrieval.mailbox.clone()))
             .filter(|_| !retrieval.is_member)
             .unwrap_or(0);
         let (new, old): (Vec<_>, Vec<_>) = keys
             .iter()
             .flat_map(|key| self.voicemails_in(key))
-            .filter(|message| message.mailbox != retrieval.mailbox || message.id.0 >= first)
+            .filter(|message| message.mailbox != retrieval.mailbox || message.id.0 >= first_visible_id)
             .partition(|message| message.played_at.is_none());
         let count = |messages: usize| u16::try_from(messages).unwrap_or(u16::MAX);
         let count_prompt = VoicemailPrompt::Count { new: count(new.len()), old: count(old.len()) };

@@ -95,7 +95,7 @@ pub fn cases_in(world: &World, list: CaseList) -> Vec<Case> {
 /// The open and overdue counts for a case kind.
 fn case_counts(world: &World, kind: &str) -> (u64, u64) {
     let key = (tenant(), kind.into());
-    let sum = world.state(|state| state.case_sums.get(&key).cloned());
+    let sum = world.state(|state| state.case_summaries.get(&key).cloned());
     sum.map_or((0, 0), |sum| (sum.open, sum.overdue))
 }
 

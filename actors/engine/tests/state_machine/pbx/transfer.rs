@@ -432,7 +432,7 @@ fn transfer_to_a_queue_splits_the_talk_time() {
     assert_eq!(cdr.queue.as_ref().map(|queue| queue.as_str()), Some("sales"));
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("dan"));
     assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(3_000), 15_000));
-    let first = cdr.transferred_talks().next().expect("the first conversation is retained");
+    let first = cdr.transferred_periods().next().expect("the first conversation is retained");
     assert_eq!(first.talk_ms, 10_000);
     assert_eq!(world.queue_stats("support").talk_ms, 10_000);
     assert_eq!(world.queue_stats("sales").talk_ms, 5_000);

@@ -172,7 +172,7 @@ fn count_answers(state: &State, cdrs: &[CdrRow], is_match: fn(&CountedEvent) -> 
 
 /// All handling periods of a CDR, including the last one, which the CDR's own fields describe.
 fn handling_periods(cdr: &CdrRow) -> Vec<HandlingPeriod> {
-    let mut periods: Vec<HandlingPeriod> = cdr.transferred_talks().cloned().collect();
+    let mut periods: Vec<HandlingPeriod> = cdr.transferred_periods().cloned().collect();
     let last = HandlingPeriod {
         queue: cdr.queue.clone(),
         queued_at: cdr.queued_at,

@@ -87,7 +87,7 @@ contact_table! {
         /// The wrap-up time (ACW) of all its agents.
         wrap_up_s: Real = seconds(wrap_up_ms(cdr)),
         /// Transfers, not counting the one to a survey.
-        transfers: Integer = cdr.transferred_talks().count().saturating_sub(cdr.survey.is_some().into()),
+        transfers: Integer = cdr.transferred_periods().count().saturating_sub(cdr.survey.is_some().into()),
         /// The trunk on which it arrived.
         inbound_trunk: Text = cdr.trunk.as_ref().filter(|_| cdr.direction() != CdrDirection::Out),
         /// The trunk that answered, or was tried last.

@@ -184,7 +184,9 @@ impl<'o> SyncImporter<'o> {
         let mut batch = std::mem::replace(&mut self.batch, next);
         batch.last = watermark.is_some();
         batch.watermark = watermark.unwrap_or_default();
-        for change in do_not_call::global_list_changes(&std::mem::take(&mut self.opt_outs), do_not_call::FLAGGED) {
+        for change in
+            do_not_call::global_list_changes(&std::mem::take(&mut self.opt_outs), do_not_call::CUSTOMER_DNC_REASON)
+        {
             self.propose(change)?;
         }
         self.propose(CrmChange::Import(batch))

@@ -111,8 +111,8 @@ impl Editor {
             if row.removal.is_none() {
                 editor.with_voicemail.insert(number.into());
             }
-            let term = active.ownership_history.period_at(NameKind::Extension, number, row.id.0);
-            if term.is_none_or(|term| !term.ownership.has_kind(NameKind::Agent)) {
+            let period = active.ownership_history.period_at(NameKind::Extension, number, row.id.0);
+            if period.is_none_or(|period| !period.ownership.has_kind(NameKind::Agent)) {
                 editor.with_private_voicemail.insert(number.into());
             }
         }

@@ -100,22 +100,22 @@ fn parse_properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
 }
 
 fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
-    let mut open: Vec<Property> = Vec::new();
+    let mut open_components: Vec<Property> = Vec::new();
     let mut events: Vec<Event> = Vec::new();
     for property in properties {
-        let parent = open.last().map_or("", |begin| begin.value.as_str());
+        let parent = open_components.last().map_or("", |begin| begin.value.as_str());
         let line = property.line;
         match (parent, property.name.as_str(), property.value.as_str()) {
             ("VCALENDAR", "BEGIN", "VEVENT") => {
                 events.push(Event { line, properties: Vec::new() });
-                open.push(property);
+                open_components.push(property);
             }
             ("", "BEGIN", "VCALENDAR")
             | ("VCALENDAR", "BEGIN", "VTIMEZONE")
             | ("VTIMEZONE", "BEGIN", "STANDARD" | "DAYLIGHT")
-            | ("VEVENT", "BEGIN", "VALARM") => open.push(property),
+            | ("VEVENT", "BEGIN", "VALARM") => open_components.push(property),
             ("", ..) => return Err(malformed_calendar_error("expected BEGIN:VCALENDAR", line)),
-            (_, "END", name) if name == parent => drop(open.pop()),
+            (_, "END", name) if name == parent => drop(open_components.pop()),
             (_, "END", _) | ("VEVENT", "BEGIN", "VEVENT") => {
                 return Err(malformed_calendar_error(format!("expected END:{parent}"), line));
             }
@@ -134,7 +134,7 @@ fn parse_events(properties: Vec<Property>) -> Result<Vec<Event>, Error> {
             _ => {}
         }
     }
-    match open.last() {
+    match open_components.last() {
         Some(begin) => Err(malformed_calendar_error(format!("END:{} is missing", begin.value), begin.line)),
         None if events.is_empty() => Err(malformed_calendar_error("the calendar has no events", 1)),
         None => Ok(events),

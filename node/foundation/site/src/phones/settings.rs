@@ -109,11 +109,11 @@ impl Settings {
         lines.first()?;
         let unused_lines = (lines.len() + 1..=model.lines).collect();
         let targets = if phone.blf_keys.is_empty() { &site.provisioning.blf_keys } else { &phone.blf_keys };
-        let is_other = |target: &&Target| match target {
+        let is_not_own_line = |target: &&Target| match target {
             Target::Extension(extension) => !phone.extensions.contains(extension),
             Target::Queue(_) | Target::Group(_) | Target::External(_) | Target::Script(_) => true,
         };
-        let blf_keys = targets.iter().filter(is_other);
+        let blf_keys = targets.iter().filter(is_not_own_line);
         let blf_keys = blf_keys.filter_map(|target| blf_target(site, target));
         let blf_keys = (lines.len() + 1..=model.keys).zip(blf_keys);
         let secure = phone.extensions.iter();

@@ -149,10 +149,10 @@ mod tests {
         };
         assert_eq!((hall.label.as_str(), hall.auto_answer), ("Hall, left", true));
         assert_eq!((desk.extensions.len(), desk.blf_keys.len()), (2, 1));
-        let short = read_table(&site(), "p.csv", "mac,extension,model\n");
-        assert_eq!(short.expect("valid"), []);
-        let german = "MAC Address;Extension;Model\r\n001565abcdef;1001;yealink-t4x\r\n";
-        assert_eq!(read_table(&site(), "p.csv", german).expect("valid").len(), 1);
+        let header_only = read_table(&site(), "p.csv", "mac,extension,model\n");
+        assert_eq!(header_only.expect("valid"), []);
+        let semicolon_delimited = "MAC Address;Extension;Model\r\n001565abcdef;1001;yealink-t4x\r\n";
+        assert_eq!(read_table(&site(), "p.csv", semicolon_delimited).expect("valid").len(), 1);
     }
 
     #[test]

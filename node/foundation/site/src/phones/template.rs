@@ -23,8 +23,8 @@ pub fn render(template: &str, escaping: TemplateEscaping, settings: &Settings) -
     engine.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     engine.set_debug(true);
     let entries = settings.phonebook.as_ref().map_or(0, |book| book.entries.len());
-    let extra = entries * limits::PHONEBOOK_ENTRY_BUDGET;
-    engine.set_fuel(Some(limits::TEMPLATE_FUEL + extra as u64));
+    let phonebook_budget = entries * limits::PHONEBOOK_ENTRY_BUDGET;
+    engine.set_fuel(Some(limits::TEMPLATE_FUEL + phonebook_budget as u64));
     engine.set_recursion_limit(limits::TEMPLATE_DEPTH);
     let syntax = SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build();
     engine.set_syntax(syntax.map_err(|error| locate(&error))?);
@@ -36,7 +36,7 @@ pub fn render(template: &str, escaping: TemplateEscaping, settings: &Settings) -
     let template = template.map_err(|error| locate(&error))?;
     let text = template.render(Value::from(Serde(settings)));
     let text = text.map_err(|error| locate(&error))?;
-    let max = limits::PHONE_FILE_BYTES + extra;
+    let max = limits::PHONE_FILE_BYTES + phonebook_budget;
     if text.len() > max {
         return Err((1, format!("output exceeds {max} bytes")));
     }

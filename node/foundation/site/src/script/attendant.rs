@@ -4,10 +4,10 @@ use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::ivr::keypad::spelling;
 use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, MenuSpec, Site, Target, VariableTarget};
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Located;
+use strowger_platform::toml_reader::{Located, Section};
 
 use crate::keys::{ExtensionKey, SiteKey};
-use crate::read::{Part, SiteReader, invalid_value, value_error};
+use crate::read::{SiteReader, invalid_value, value_error};
 use crate::{display, range};
 
 /// Maximum length of a dial-by-name entry; longer names would take too long to spell out.
@@ -57,8 +57,8 @@ pub(crate) const EXTENSION_DIRECT_DIAL: ExtensionKey = ExtensionKey::custom(
     "direct_dial",
     "true",
     "whether IVR callers can reach it by direct dial, dial-by-name or a variable target",
-    |_, extension, part| {
-        extension.no_direct_dial = part.flag("direct_dial")? == Some(false);
+    |_, extension, section| {
+        extension.no_direct_dial = section.flag("direct_dial")? == Some(false);
         Ok(())
     },
 )
@@ -83,14 +83,14 @@ pub(crate) const DIRECTORY_NAME: ExtensionKey = ExtensionKey::text(
 .display_with(|extension| display::optional(extension.directory_name.as_ref()));
 
 /// Rejects `direct_dial` on a flow in which it would have no effect.
-pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
+pub(super) fn check_direct_dial(flow: &FlowSpec, section: &Section<'_, '_>) -> Result<(), OperatorError> {
     if !flow.attendant.direct_dial || (0..flow.steps.len()).any(|step| flow.has_direct_dial_at(step)) {
         return Ok(());
     }
     Err(value_error(
         "`direct_dial` requires a single-digit input step, or a `play` or `say` step after the last input step",
         "add one, or route the collected digits with {go = \"extension:{VARIABLE}\"}",
-        part.location_of("direct_dial"),
+        section.location_of("direct_dial"),
     ))
 }
 

@@ -3,8 +3,9 @@
 use strowger_api::SITE_TTS_PREFIX;
 use strowger_model::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
 use strowger_platform::operator_error::OperatorError;
+use strowger_platform::toml_reader::Section;
 
-use super::super::read::{Part, invalid_value, validate_name};
+use super::super::read::{invalid_value, validate_name};
 use super::super::tts;
 use super::{DraftKey, FlowStepDraft, StepKind, format_prompt, step_kind};
 use crate::bind;
@@ -57,24 +58,24 @@ pub(crate) const KEYS: &[DraftKey] = &[
         },
     )
     .since(1),
-    DraftKey::seconds("speak_s", "60", 5..=300, "maximum recording length", |step| &mut step.speak_ms).since(1),
+    DraftKey::seconds("speak_s", "60", 5..=300, "maximum recording length", |step| &mut step.max_recording_ms).since(1),
 ];
 
 /// Builds the step from a draft whose keys have been checked.
-pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
+pub(super) fn build_step(draft: FlowStepDraft, section: &Section<'_, '_>) -> Result<FlowStep, OperatorError> {
     let prompts = ["ask", "say", "play"].into_iter();
-    let prompts = prompts.filter(|key| part.key_location(key).is_some());
+    let prompts = prompts.filter(|key| section.key_location(key).is_some());
     let (1, Some(prompt), Some(into)) = (prompts.count(), draft.prompt, draft.record) else {
         let what = "a step with `record` requires exactly one prompt";
         let next = "add ask = \"Please say your name after the tone.\"";
-        return Err(value_error(what, next, part.location()));
+        return Err(value_error(what, next, section.location()));
     };
     Ok(FlowStep::Record(RecordStep {
         prompt,
         into,
         owner: draft.owner,
         review_prompt: draft.review_prompt,
-        max_duration_ms: draft.speak_ms,
+        max_duration_ms: draft.max_recording_ms,
         wait_ms: draft.wait_ms,
         tries: draft.tries,
         otherwise: draft.otherwise.unwrap_or_default(),
@@ -88,10 +89,10 @@ pub(super) fn format_step(step: &RecordStep) -> String {
     let review = step.review_prompt.as_ref();
     let review = review.map(|review| format!(" again {}", format_prompt(review)));
     let (owner, review) = (owner.unwrap_or_default(), review.unwrap_or_default());
-    let (speak, wait) = (step.max_duration_ms / 1_000, step.wait_ms / 1_000);
+    let (max_s, wait) = (step.max_duration_ms / 1_000, step.wait_ms / 1_000);
     let (tries, otherwise) = (step.tries, &step.otherwise);
     format!(
-        "{prompt} record {into}{owner}{review} speak_s {speak} wait_s {wait} tries {tries} otherwise \
+        "{prompt} record {into}{owner}{review} speak_s {max_s} wait_s {wait} tries {tries} otherwise \
          {otherwise}"
     )
 }

@@ -10,7 +10,7 @@ use super::super::diff::difference;
 use super::super::{ParsedSite, read};
 use super::*;
 
-const REST: &str = r#"
+const BASE_SITE: &str = r#"
 [cluster]
 service_addresses = ["192.0.2.10"]
 [tenant]
@@ -54,7 +54,7 @@ steps = [
 
 fn site(scripts: &str) -> Result<ParsedSite, OperatorError> {
     let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
-    read("site.toml", &format!("{scripts}{REST}"), &files)
+    read("site.toml", &format!("{scripts}{BASE_SITE}"), &files)
 }
 
 fn to_extension(number: &str) -> IvrTarget {
@@ -179,7 +179,7 @@ fn parses_record_step_variable_and_owner() {
 fn site_with_tts(text: &str, voice: &str) -> Result<ParsedSite, OperatorError> {
     let step = format!("{{say = \"{text}\"}}");
     let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", &step, 1);
-    let rest = REST.replace("[tenant]", &format!("[tenant]\n{voice}"));
+    let rest = BASE_SITE.replace("[tenant]", &format!("[tenant]\n{voice}"));
     let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
     read("site.toml", &format!("{MENU_MAIN}{flow}{rest}"), &files)
 }
@@ -238,7 +238,7 @@ fn invalid_tts_texts_are_rejected() {
 fn tts_text_can_replace_an_audio_file() {
     let number = "greeting = \"say: Welcome\"\n";
     let site = |greeting: &str| {
-        let rest = REST.replace("menu:main\"\npublic = true\n", &format!("queue:main\"\n{greeting}"));
+        let rest = BASE_SITE.replace("menu:main\"\npublic = true\n", &format!("queue:main\"\n{greeting}"));
         let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
         read("site.toml", &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"), &files)
     };
@@ -254,7 +254,7 @@ fn tts_text_can_replace_an_audio_file() {
 fn queue_references_post_call_survey_flow() {
     let files = BTreeMap::from([("hello.wav".to_owned(), super::super::tests::wav())]);
     let parse = |flow: &str| {
-        let text = format!("{MENU_MAIN}{FLOW_ORDER}{REST}survey = \"{flow}\"\n");
+        let text = format!("{MENU_MAIN}{FLOW_ORDER}{BASE_SITE}survey = \"{flow}\"\n");
         read("site.toml", &text, &files)
     };
     let site = parse("order").expect("valid").site;

@@ -23,7 +23,7 @@ use crate::security::principal::Principal;
 pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     match (state.current_call_of(agent), &agent.activity) {
         (Some(call), _) => state.served_client(call),
-        (None, AgentActivity::WrapUp(_)) => state.last_client(&agent.tenant, agent.desktop.last.as_ref()?),
+        (None, AgentActivity::WrapUp(_)) => state.last_call_client(&agent.tenant, agent.desktop.last.as_ref()?),
         (None, _) => None,
     }
 }

@@ -14,7 +14,7 @@ use strowger_model::outbound::task::{is_do_not_call, keys as task_keys, tasks_by
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
 use strowger_model::site::{CampaignSpec, Site};
 use strowger_model::time::TimeMs;
-use strowger_state::outbound::is_recently_listed;
+use strowger_state::outbound::was_recently_added;
 
 /// Customers read per page.
 const PAGE: usize = 250;
@@ -166,7 +166,7 @@ impl<'s> CampaignScan<'s> {
         let listed = rows.get(Table::TaskIndex, &listed);
         let listed = listed.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
         let at = listed.map(|at| TimeMs(u64::from_be_bytes(at)));
-        let is_listed = at.is_some_and(|at| is_recently_listed(self.spec, at, self.now));
+        let is_listed = at.is_some_and(|at| was_recently_added(self.spec, at, self.now));
         let is_skipped = is_listed && !(is_preview && self.has_open_task(rows, &profile.id));
         is_skipped.then_some("previously on the call list")
     }

@@ -9,7 +9,7 @@ use strowger_model::limits::OPT_OUTS_PER_COMMAND;
 use strowger_model::number::E164;
 use strowger_model::outbound::task::read_opt_out;
 use strowger_model::ports::RowsRead;
-pub use strowger_state::crm::FLAGGED;
+pub use strowger_state::crm::CUSTOMER_DNC_REASON;
 
 /// The numbers to add to the DNC list before this profile is written, including those already stored for the customer.
 /// Numbers listed only by an import or an SMS opt-out are added again, so that they stay listed if the import is undone

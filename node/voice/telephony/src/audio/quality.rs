@@ -355,7 +355,7 @@ impl AudioQualityTracker {
     fn evaluate(&self, alarms: &NodeAlarms) -> Vec<(TenantKey<TrunkName>, QualitySample)> {
         let mut counts = self.counts.lock();
         let minute = std::mem::take(&mut counts.minute);
-        let poor = minute.get(&None).and_then(|(_, sample)| sample.alarming_percent(counts.has_phone_alarm));
+        let poor = minute.get(&None).and_then(|(_, sample)| sample.alarm_percent(counts.has_phone_alarm));
         counts.has_phone_alarm = poor.is_some();
         if let Some(percent) = poor {
             let what = format!("poor audio quality from phones: {percent} % of the last minute");

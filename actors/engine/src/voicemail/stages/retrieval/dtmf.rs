@@ -16,8 +16,8 @@ use crate::call::stages::playback::ANSWERED;
 use crate::voicemail::stages::common::RecordTransition;
 
 impl Engine {
-    pub(crate) fn handle_retrieval_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
-        let digit = answer.digit();
+    pub(crate) fn handle_retrieval_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, input: &IvrInput) {
+        let digit = input.digit();
         // Checked on every input, since the site may change during the call.
         if self.has_level(3) && !self.has_retrieval_access(id, &retrieval) {
             self.stop_mailbox_recording(id);
@@ -35,8 +35,8 @@ impl Engine {
                 self.offer_mailbox_options(id, retrieval, Vec::new());
             }
             RetrievalStep::Options => self.handle_option_input(id, retrieval, digit),
-            RetrievalStep::NewPin => self.handle_new_pin_input(id, retrieval, answer),
-            RetrievalStep::Pin => self.handle_pin_input(id, retrieval, answer),
+            RetrievalStep::NewPin => self.handle_new_pin_input(id, retrieval, input),
+            RetrievalStep::Pin => self.handle_pin_input(id, retrieval, input),
             RetrievalStep::MessageCount if digit.map(DtmfDigit::as_char) == Some('9') => {
                 self.prompt_for_greeting(id, retrieval, GreetingKind::Unavailable);
             }
@@ -44,7 +44,7 @@ impl Engine {
             RetrievalStep::Envelope | RetrievalStep::Playback | RetrievalStep::MessageMenu => {
                 self.handle_message_input(id, retrieval, digit);
             }
-            RetrievalStep::ForwardTarget => self.forward_message(id, retrieval, answer),
+            RetrievalStep::ForwardTarget => self.forward_message(id, retrieval, input),
             RetrievalStep::NoMoreMessages => match digit.map(DtmfDigit::as_char) {
                 Some('1') => self.announce_message_count(id, retrieval),
                 Some('9') => self.prompt_for_greeting(id, retrieval, GreetingKind::Unavailable),
@@ -55,7 +55,7 @@ impl Engine {
                     self.set_retrieval_stage(id, retrieval);
                 }
             }
-            RetrievalStep::Recording(capture) => match self.handle_record_input(id, (retrieval, capture), answer) {
+            RetrievalStep::Recording(capture) => match self.handle_record_input(id, (retrieval, capture), input) {
                 RecordTransition::Replicating => {}
                 RecordTransition::Continue(retrieval) => self.set_retrieval_stage(id, retrieval),
                 RecordTransition::TooShort(retrieval) => self.announce_greeting_result(id, retrieval, false),
@@ -116,9 +116,9 @@ impl Engine {
     }
 
     /// Forwards the current message to the dialled mailbox.
-    fn forward_message(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
+    fn forward_message(&mut self, id: CallId, retrieval: VoicemailRetrieval, input: &IvrInput) {
         let message = self.current_message(id, &retrieval);
-        let to = match answer {
+        let to = match input {
             IvrInput::Digits(digits) => Some(MailboxName::from(digits.as_str())),
             IvrInput::NoInput
             | IvrInput::Digit(_)
@@ -170,10 +170,10 @@ impl Engine {
         self.next_message(id, retrieval, vec![prompt]);
     }
 
-    fn handle_pin_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, answer: &IvrInput) {
+    fn handle_pin_input(&mut self, id: CallId, retrieval: VoicemailRetrieval, input: &IvrInput) {
         let now = self.state.meta.now;
         let extensions = self.pin_lockout_extensions(id, &retrieval.mailbox);
-        match answer {
+        match input {
             // Parallel calls may have caused a lockout since this one began, and then even the correct PIN is refused.
             IvrInput::Code { is_valid: true } if !self.is_pin_locked_out(&extensions) => {
                 return self.announce_message_count(id, retrieval);

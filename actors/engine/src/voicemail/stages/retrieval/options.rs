@@ -65,9 +65,9 @@ impl Engine {
     }
 
     /// Handles the confirmation, an invalid entry or a timeout.
-    pub(super) fn handle_new_pin_input(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, answer: &IvrInput) {
+    pub(super) fn handle_new_pin_input(&mut self, id: CallId, mut retrieval: VoicemailRetrieval, input: &IvrInput) {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
-        match (answer, retrieval.new_pin.take().zip(tenant)) {
+        match (input, retrieval.new_pin.take().zip(tenant)) {
             (IvrInput::Code { is_valid: true }, Some((hash, tenant))) => {
                 self.state.voicemail_pins.insert(VoicemailPinRow {
                     tenant,

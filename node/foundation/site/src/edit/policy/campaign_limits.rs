@@ -109,9 +109,9 @@ pub(super) fn check(
 
 /// The administrator's settings that a campaign of this kind takes from its peers.
 pub(super) fn inherited(peers: &[&Values], campaign: &Values) -> Values {
-    let is_text = |values: &Values| values.contains_key("sms") || values.contains_key("email");
+    let is_messaging = |values: &Values| values.contains_key("sms") || values.contains_key("email");
     let mut result = Values::new();
-    for limit in LIMITS.iter().filter(|limit| limit.applies(campaign.contains_key("flow"), is_text(campaign))) {
+    for limit in LIMITS.iter().filter(|limit| limit.applies(campaign.contains_key("flow"), is_messaging(campaign))) {
         let strictest = peers.iter().map(|peer| ceiling(peer, limit)).min();
         if let Some(value) = strictest.filter(|value| *value < limit.default_value()) {
             result.insert(limit.key.to_owned(), value.into());

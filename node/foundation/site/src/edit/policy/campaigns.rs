@@ -186,11 +186,11 @@ impl Scope<'_> {
     /// administrator's settings.
     fn check_removal(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
         let [before, remaining] = [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
-        let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
-        let frees_queue = self.editor.queues.is_some()
+        let lost_key = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
+        let drops_client = self.editor.queues.is_some()
             && self.billable_clients(after, old).contains(&None)
             && !self.billable_clients(&self.objects, old).contains(&None);
-        match lost.or(frees_queue.then_some("client")) {
+        match lost_key.or(drops_client.then_some("client")) {
             Some(key) => Err(forbidden(&format!(
                 "remove or move campaign {name}, the last with the administrator's `{key}`: pause it, or add a replacement first"
             ))),

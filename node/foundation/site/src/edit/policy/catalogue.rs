@@ -160,8 +160,8 @@ fn choices(scope: &Scope<'_>, key: &Key) -> Vec<String> {
         "language" => vec!["en".to_owned(), "zh".to_owned()],
         "hours" | "callback_hours" => site.hours.keys().map(ToString::to_string).collect(),
         "extension" => {
-            let spare = site.extensions.keys().map(ToString::to_string).filter(|name| scope.is_spare(name));
-            next_extension(scope).into_iter().chain(spare).collect()
+            let unused = site.extensions.keys().map(ToString::to_string).filter(|name| scope.is_unused_extension(name));
+            next_extension(scope).into_iter().chain(unused).collect()
         }
         name if TARGET_KEYS.contains(&name) => {
             let special: &[&str] = match name {
@@ -184,5 +184,5 @@ fn next_extension(scope: &Scope<'_>) -> Option<String> {
     let extensions = scope.site.agents.values().filter_map(|agent| agent.extension.as_ref());
     let highest = extensions.filter_map(|number| number.as_str().parse::<u32>().ok()).max().unwrap_or(1_000);
     let mut numbers = (highest..highest.saturating_add(1_000)).map(|number| number.to_string());
-    numbers.find(|number| !scope.exists("extension", number) && scope.is_free_number(number))
+    numbers.find(|number| !scope.exists("extension", number) && scope.is_conflict_free_number(number))
 }

@@ -32,14 +32,14 @@ impl Editor {
             let Some(client) = self.administered_client(&edit.section) else {
                 continue;
             };
-            let object = blake3::hash(edit.name.as_bytes()).to_hex();
+            let name_hash = blake3::hash(edit.name.as_bytes()).to_hex();
             for key in FILE_KEYS {
                 if let Some(Value::String(path)) = edit.values.get_mut(key)
                     && let Some(content) = uploads.remove(path.as_str())
                 {
                     let suffix = path.rsplit('.').next().unwrap_or_default();
                     let suffix: String = suffix.chars().filter(char::is_ascii_alphanumeric).take(8).collect();
-                    *path = format!("{}{}-{:.8}.{suffix}", directory(client), edit.section, object.as_str());
+                    *path = format!("{}{}-{:.8}.{suffix}", directory(client), edit.section, name_hash.as_str());
                     uploads.insert(path.clone(), content);
                 }
             }

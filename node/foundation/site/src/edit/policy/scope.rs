@@ -103,7 +103,7 @@ impl<'e> Scope<'e> {
     pub(super) fn can_create(&self, section: &str, name: &str, values: &Values, after: &Snapshot) -> bool {
         match section {
             "number" => false,
-            "extension" if !self.is_free_number(name) => false,
+            "extension" if !self.is_conflict_free_number(name) => false,
             // Extensions and queues share the mailbox namespace.
             "extension" if self.exists("queue", name) => false,
             "queue" if self.exists("extension", name) => false,
@@ -143,7 +143,7 @@ impl<'e> Scope<'e> {
             "extension" if self.editor.is_admin => true,
             "extension" if self.agents_by_extension.contains_key(value) => self.owns("extension", value),
             "extension" if self.is_rollback => !self.editor.with_private_voicemail.contains(&value.into()),
-            "extension" => !self.exists("extension", value) || self.is_spare(value),
+            "extension" => !self.exists("extension", value) || self.is_unused_extension(value),
             _ if TARGET_KEYS.contains(&key) => match value.split_once(':') {
                 _ if self.editor.is_admin => true,
                 Some(("outside", _)) => false,
@@ -169,7 +169,7 @@ impl<'e> Scope<'e> {
     }
 
     /// True for an extension that shows no sign of use. Assigning a used one would expose its calls and voicemail.
-    pub(super) fn is_spare(&self, name: &str) -> bool {
+    pub(super) fn is_unused_extension(&self, name: &str) -> bool {
         let extension = Extension::from(name);
         let spec = self.site.extensions.get(&extension);
         spec.is_some_and(|spec| {
@@ -185,7 +185,7 @@ impl<'e> Scope<'e> {
     }
 
     /// True if a new extension would not intercept calls to a DID, feature code, emergency or external number.
-    pub(super) fn is_free_number(&self, name: &str) -> bool {
+    pub(super) fn is_conflict_free_number(&self, name: &str) -> bool {
         let site = &self.site;
         name.bytes().all(|byte| byte.is_ascii_digit())
             && (name.len() <= SHORT_NUMBER_DIGITS

@@ -115,7 +115,7 @@ pub(crate) async fn import_batch(context: &NodeContext, upload: Upload) -> Resul
     if !context.has_level(3) {
         // Update the DNC list first, so that no campaign can pick up these customers.
         let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
-        for change in do_not_call::global_list_changes(&numbers, do_not_call::FLAGGED) {
+        for change in do_not_call::global_list_changes(&numbers, do_not_call::CUSTOMER_DNC_REASON) {
             propose(context, None, change).await?;
         }
     }

@@ -89,7 +89,7 @@ async fn write(
     let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
     let new_dnc_numbers =
         read_blocking(context, move |rows| do_not_call::unlisted_numbers(rows, &dnc_input.0, &dnc_input.1));
-    for change in do_not_call::global_list_changes(&new_dnc_numbers.await?, do_not_call::FLAGGED) {
+    for change in do_not_call::global_list_changes(&new_dnc_numbers.await?, do_not_call::CUSTOMER_DNC_REASON) {
         propose(context, None, change).await?;
     }
     let Reply::Customer { id, version } = reply else {

@@ -81,7 +81,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
             strowger_analytics::statistics::live(&state, StatsGrouping::Queue, now),
             view::trunk::trunks(&state),
             view::cluster::nodes_by_state(&state, &reachability, is_fenced),
-            state.case_sums.values().cloned().collect::<Vec<_>>(),
+            state.case_summaries.values().cloned().collect::<Vec<_>>(),
             calls,
             registrations,
         )

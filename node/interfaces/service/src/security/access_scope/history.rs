@@ -225,7 +225,7 @@ impl AccessScope {
     pub fn can_view_last_call(&self, state: &State, agent: &AgentRow) -> bool {
         let is_past = matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
         agent.desktop.last.as_ref().filter(|_| is_past).is_none_or(|last| {
-            let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
+            let (id, client) = (last.call.0, state.last_call_client(&agent.tenant, last));
             self.can_view_own_row(id, client.as_ref(), |scope| {
                 last.queue.iter().any(|queue| scope.had_queue(queue, id))
             })

@@ -104,7 +104,7 @@ pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<Time
 
 /// One finding per case kind that has overdue cases.
 pub(crate) fn findings(state: &State) -> Vec<Finding> {
-    let sums = state.case_sums.values().filter(|sum| sum.overdue > 0);
+    let sums = state.case_summaries.values().filter(|sum| sum.overdue > 0);
     let finding = |sum: &CaseSummaryRow| {
         let (tenant, kind) = (&sum.tenant, &sum.kind);
         let site = state.site(tenant);
@@ -250,7 +250,7 @@ mod tests {
         let mut state = State::default();
         for (kind, overdue) in [("complaint", 3), ("repair", 1), ("enquiry", 0)] {
             let tenant = TenantId::from("t");
-            state.case_sums.insert(CaseSummaryRow {
+            state.case_summaries.insert(CaseSummaryRow {
                 open: 7,
                 overdue,
                 first_due: Some(TimeMs(1_790_000_000_000)),

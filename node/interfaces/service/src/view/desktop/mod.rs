@@ -560,7 +560,7 @@ pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
 /// still correct.
 fn outcome_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
     match agent.desktop.last.as_ref().filter(|_| state.current_call_of(agent).is_none()) {
-        Some(last) => state.last_client(&agent.tenant, last),
+        Some(last) => state.last_call_client(&agent.tenant, last),
         None => current_client(state, agent),
     }
 }

@@ -29,7 +29,6 @@ use crate::api::listen::ConnectionSlot;
 use crate::api::pages;
 use crate::limits;
 
-/// The routes, none of which needs a token.
 /// The page and the widget, which load without quorum too.
 pub(crate) fn static_routes() -> Router<ApiState> {
     Router::new()
