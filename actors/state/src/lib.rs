@@ -390,7 +390,13 @@ impl State {
     /// The age in ms, by the retention clock, of a row with timestamp `at`. Pass the row's `id` if that was minted at
     /// the same time.
     pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
-        self.retention_now().since(self.meta.clock.written_at(id, at))
+        self.retention_now().since(self.written_at(id, at))
+    }
+
+    /// See [`strowger_model::cluster::clock::ClockRow::written_at`].
+    pub fn written_at(&self, id: Option<u64>, at: TimeMs) -> TimeMs {
+        let clock = &self.meta.clock;
+        if self.has_level(4) { clock.written_at(id, at) } else { clock.written_at_level_3(id, at) }
     }
 
     /// The site of the first tenant, for callers that have no tenant of their own.

@@ -42,6 +42,13 @@ pub fn restore_commands(now: TimeMs) -> [Command; 3] {
 }
 
 impl State {
+    /// The number of erasures that a restore has brought back data for. One that waits for the end of a call is not
+    /// counted, because it could wait indefinitely.
+    pub fn reapplied_erasures(&self) -> usize {
+        let pending = self.erasures.values().filter(|row| row.original_id.is_some() && row.subject.is_some());
+        pending.filter(|row| !self.is_erasure_blocked(row)).count()
+    }
+
     pub fn held_callbacks(&self) -> Vec<CallId> {
         let (hold, ids) = (&self.meta.restore_hold, self.callbacks.keys().copied());
         ids.filter(|id| hold.covers(&HeldWork::Callbacks, id.index())).collect()

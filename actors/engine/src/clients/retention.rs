@@ -61,7 +61,7 @@ impl Engine {
         let cutoff = self.retention_now().before(retention_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
-            self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
+            self.state.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
         });
         for cdr in &old {
             storage.cdrs_swept_to = cdr.id.0;
@@ -82,7 +82,7 @@ impl Engine {
         let mut storage = read_storage(rows, client.0, client.1);
         let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
         let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
-        let is_old = |at: TimeMs| self.state.meta.clock.written_at(None, at) < cutoff;
+        let is_old = |at: TimeMs| self.state.written_at(None, at) < cutoff;
         let expired = old.iter().take_while(|(key, _)| keys::time_of(key).is_some_and(is_old)).count();
         old.truncate(expired);
         for (key, _) in &old {
@@ -104,7 +104,7 @@ impl Engine {
         let cutoff = self.retention_now().before(retention_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Recording, storage.recordings_swept_to, |row: &RecordingRow| {
-            self.state.meta.clock.written_at(Some(row.id.0), row.started_at) < cutoff
+            self.state.written_at(Some(row.id.0), row.started_at) < cutoff
         });
         if let Some(last) = old.last() {
             storage.recordings_swept_to = last.id.0;

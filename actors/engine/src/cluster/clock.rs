@@ -64,8 +64,9 @@ impl Engine {
         if to < from {
             // CDR searches bisect by date, so they need the id at which the date went back.
             let first_id = self.mint_id();
-            let undone = self.state.meta.clock.step_back(to, step_ms, first_id);
-            if step_ms - undone > JUMP_MS_MAX && self.has_level(4) {
+            let has_level_4 = self.has_level(4);
+            let undone = self.state.meta.clock.step_back(to, step_ms, first_id, has_level_4);
+            if step_ms - undone > JUMP_MS_MAX && has_level_4 {
                 self.state.meta.clock.set_back_ms += step_ms - undone;
             }
             // Timestamps that predate a large erroneous forward jump were correct.

@@ -99,7 +99,7 @@ impl Engine {
         match table {
             Table::Cdr => {
                 let cdr: CdrRow = decode_row(value)?;
-                let ended_at = self.state.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at);
+                let ended_at = self.state.written_at(Some(cdr.id.0), cdr.ended_at);
                 self.state.meta.records_deleted_to = self.state.meta.records_deleted_to.max(ended_at);
             }
             Table::Recording => {

@@ -88,6 +88,22 @@ impl ClockRow {
     /// The time from which the retention period runs for a row dated `at`, corrected for backward clock steps. Pass the
     /// row's `id` if it was minted at that time.
     pub fn written_at(&self, id: Option<u64>, at: TimeMs) -> TimeMs {
+        // A date that was current after these steps. One step can follow another before either is corrected, so the
+        // latest is undone first.
+        let correct = |steps: &[ClockReversal], at: TimeMs| {
+            steps
+                .iter()
+                .rfold(at, |at, step| if (step.to..=step.until).contains(&at) { at.plus(step.regained_ms) } else { at })
+        };
+        let earlier = self.reversals.partition_point(|step| id.is_none_or(|id| step.first_id <= id));
+        // A row from the future would block the expiry of all later ones.
+        let limits =
+            (earlier..self.reversals.len()).map(|last| correct(&self.reversals[..=last], self.reversals[last].to));
+        limits.fold(correct(&self.reversals[..earlier], at), TimeMs::min)
+    }
+
+    /// [`Self::written_at`] as feature level 3 decides it, which is too early after two backward steps in a row.
+    pub fn written_at_level_3(&self, id: Option<u64>, at: TimeMs) -> TimeMs {
         self.reversals.iter().fold(at, |at, step| {
             if id.is_some_and(|id| id < step.first_id) {
                 // A row from the future would block the expiry of all later ones.
@@ -127,7 +143,7 @@ impl ClockRow {
     }
 
     /// Accounts for a backward step to `to`. Returns the part that undoes unconfirmed forward steps.
-    pub fn step_back(&mut self, to: TimeMs, by_ms: u64, first_id: u64) -> u64 {
+    pub fn step_back(&mut self, to: TimeMs, by_ms: u64, first_id: u64, has_level_4: bool) -> u64 {
         let mut lost_ms = by_ms;
         cancel_out(&mut lost_ms, &mut self.unconfirmed_ms);
         cancel_out(&mut lost_ms, &mut self.lag_ms);
@@ -135,7 +151,8 @@ impl ClockRow {
         if self.unconfirmed_ms <= by_ms.min(OUTAGE_MS_MAX) {
             self.lag_ms += std::mem::take(&mut self.unconfirmed_ms);
         }
-        let mut undone = by_ms - lost_ms;
+        // From level 4, a step that corrects a reversal is not unconfirmed, so it is not what this step undoes.
+        let mut undone = if has_level_4 { 0 } else { by_ms - lost_ms };
         for step in &mut self.reversals {
             cancel_out(&mut undone, &mut step.regained_ms);
         }

@@ -92,6 +92,21 @@ fn twenty_power_cuts_with_one_wrong_clock_lose_nothing() {
 }
 
 #[test]
+fn clocks_that_all_go_back_raise_an_alarm_until_corrected() {
+    let mut cluster = Cluster::single("basic.toml");
+    let [preload, ..] = FakeClock::real(&cluster.site_dir()).environment();
+    cluster.kill(1);
+    cluster.restart_with(1, &[("LD_PRELOAD", preload.1.as_str()), ("CLOCK_AHEAD_S", "-864000")]);
+    let alarm = wait_for_alarms(&cluster, 1, "SW0450", 1).remove(0);
+    assert!(alarm["what"].as_str().is_some_and(|what| what.contains("behind")), "{alarm}");
+    let (code, report, _) = cluster.command(&["doctor"]);
+    assert!(code == 1 && report.contains("last confirmed date"), "{report}");
+    cluster.kill(1);
+    cluster.restart(1);
+    wait_for_alarms(&cluster, 1, "SW0450", 0);
+}
+
+#[test]
 fn single_node_clock_jump_deletes_nothing_until_confirmed() {
     let mut clock = None;
     let cluster =

@@ -170,6 +170,21 @@ fn clocks_that_go_back_need_correction_or_confirmation() {
 }
 
 #[test]
+fn successive_wrong_dates_delete_no_record_early() {
+    for steps in
+        [&[-YEAR, -2 * HOUR, YEAR + 2 * HOUR][..], &[-YEAR, 2 * YEAR, -YEAR], &[-YEAR, YEAR, -YEAR, -DAY, YEAR + DAY]]
+    {
+        let mut world = world_with_cdr();
+        for by_ms in steps {
+            step_clock(&mut world, *by_ms, StepCause::Jump);
+            world.invite_at(1, "1001", "1003");
+        }
+        world.propose(Command::ConfirmDate(TimeMs(world.now)));
+        assert_eq!(cdrs_after(&mut world, 5 * DAY_MS), steps.len() + 1, "{steps:?}");
+    }
+}
+
+#[test]
 fn backdated_records_get_their_full_retention_period() {
     let mut world = world_with_cdr();
     step_clock(&mut world, -YEAR, StepCause::Jump);
