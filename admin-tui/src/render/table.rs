@@ -210,7 +210,7 @@ pub fn cell(field: &str, value: &Value) -> String {
 
 /// True for a duration that is shown in milliseconds.
 fn is_short_duration(field: &str) -> bool {
-    let fields = ["jitter", "round_trip", "took"];
+    let fields = ["jitter", "round_trip", "took", "audio_gap", "drain"];
     field.ends_with("_ms") && fields.iter().any(|short| field.starts_with(short))
 }
 

@@ -336,7 +336,7 @@ fn drain_waits_for_calls_and_reports_the_count() {
     let empty = MockNode::start(&[done, ("GET /v1/nodes/node_2", 200, DRAINED)]);
     let output = empty.run(&["node", "drain", "2"]);
     assert_eq!((exit_code(&output), stdout(&output)), (0, "done\n".to_owned()));
-    assert_eq!(stderr(&output), "node_2 has 0 calls\n");
+    assert_eq!(stderr(&output), "node_2 has 0 calls left\n");
     let requests = empty.requests();
     assert!(requests[0].ends_with(r#""type":"node_drain","node":"node_2"}"#), "{requests:?}");
     let output = empty.run(&["node", "drain", "2", "-o", "json"]);
@@ -349,7 +349,7 @@ fn drain_waits_for_calls_and_reports_the_count() {
     assert_eq!((exit_code(&output), stdout(&output)), (4, String::new()));
     assert_eq!(
         stderr(&output),
-        "node_2 has 34 calls\nSW0913 node_2 still has 34 calls and continues draining; \
+        "node_2 has 34 calls left\nSW0913 node_2 still has 34 calls and continues draining; \
          wait and retry; `strowger call list` shows the remaining calls\n"
     );
 }

@@ -382,11 +382,16 @@ async fn extension_loses_its_previous_holders_settings_until_rollback() {
     assert!(bob.0.is_none() && bob.1.is_none() && bob.2 != amy.2);
     centre.post("/v1/site/rollback", json!({})).await;
     assert_eq!(settings(), amy);
+    let import = json!({"file": "phones.csv", "text": "extension,password\n1500,amys-own-password\n"});
+    centre.post("/v1/extensions/import", import.clone()).await;
+    let amy = settings();
 
     apply("", "amy@example.org").await;
     apply(&agent("cat"), "cat@example.org").await;
     let cat = settings();
     assert!(cat.0.is_none() && cat.1.as_deref() == Some("cat@example.org") && cat.2 != amy.2);
+    let imported = centre.post("/v1/extensions/import", import).await;
+    assert!(imported["warnings"].to_string().contains("(SIP password)"), "{imported}");
     apply("", "cat@example.org").await;
     assert_eq!(settings(), cat, "the file still lists the first holder's PIN");
 

@@ -78,7 +78,7 @@ pub(super) fn wait_until_drained(session: &Session, id: &str, timeout: Duration)
         // object.
         let changed = last_count.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
-            eprintln!("{} has {} calls", crate::text::sanitise(&node.id), node.calls);
+            eprintln!("{} has {} calls left", crate::text::sanitise(&node.id), node.calls);
         }
         if node.drained.unwrap_or(node.calls == 0) {
             return Ok(());

@@ -393,7 +393,11 @@ fn push_change(lines: &mut Vec<String>, name: &str, old: &Fields, new: &Fields) 
         .iter()
         .zip(new)
         .filter(|(before, after)| before.1 != after.1)
-        .map(|((field, before), (_, after))| format!("{field} {before} → {after}"))
+        // Diffs reach supervisors and the audit log.
+        .map(|((field, before), (_, after))| match field.rsplit('_').next() {
+            Some("pin") => format!("{field} changed"),
+            _ => format!("{field} {before} → {after}"),
+        })
         .collect();
     if !changes.is_empty() {
         lines.push(format!("~ {name}: {}", changes.join(", ")));

@@ -112,12 +112,14 @@ fn chain_of_restores_undoes_no_erasure_or_revocation_and_repeats_no_id() {
     assert_success(offsite.restore("b", &["--until", &moment]));
     let node = offsite.start("b");
     let api = node.api();
+    let status = |id| api.get(&format!("/v1/customers/{id}")).expect("a response").status;
+    eventually(DEADLINE, "both erasures hold", || {
+        let statuses = ["C2", "C1", "C3"].map(status);
+        assert!(!statuses[..2].contains(&200), "an erased customer is served");
+        (statuses == [404, 404, 200]).then_some(())
+    });
     cli(&api, &data, &["restore", "resume", "all"]);
     work(&api, "timeline c");
-    eventually(DEADLINE, "both erasures hold", || {
-        let exists = |id| api.get(&format!("/v1/customers/{id}")).is_ok_and(|response| response.status == 200);
-        (["C1", "C2", "C3"].map(exists) == [false, false, true]).then_some(())
-    });
     let users = api.list("/v1/users").expect("users");
     assert_eq!(
         Vec::from_iter(users.iter().map(|user| json!([user["name"], user["disabled"]]))),

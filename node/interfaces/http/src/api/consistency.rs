@@ -18,6 +18,10 @@ use strowger_service::error::ApiError;
 use strowger_service::security::permissions;
 use strowger_service::security::principal::Principal;
 
+/// What an operator needs while a restored cluster is still reapplying erasures.
+const OPERATIONAL_PATHS: [&str; 6] =
+    ["/v1/alarms", "/v1/cluster", "/v1/nodes", "/v1/quarantine", "/v1/restore-holds", "/v1/site"];
+
 /// Marks a status request that is served without quorum. It holds the error for callers who may not make one.
 #[derive(Clone)]
 pub struct StaleRead(strowger_platform::operator_error::OperatorError);
@@ -43,8 +47,15 @@ pub async fn gate(
         return Ok(next.run(request).await);
     }
     let is_read = request.method().is_safe();
-    let is_local = is_read && prefers_local_read(&request) && !context.is_stale();
-    let barrier = if is_local { Ok(()) } else { context.read_barrier().await };
+    // A node that has just lost its lease may be cut off, so only a read index can tell what it may serve.
+    let may_read_locally = || context.has_quorum() && context.check_erasures_reapplied().is_ok();
+    let barrier = if is_read && prefers_local_read(&request) && may_read_locally() {
+        Ok(())
+    } else if OPERATIONAL_PATHS.iter().any(|path| request.uri().path().starts_with(path)) {
+        context.wait_for_read_index().await
+    } else {
+        context.read_barrier().await
+    };
     let is_stale = barrier.is_err();
     match barrier {
         Err(ApiError(error)) if is_status(&request) => drop(request.extensions_mut().insert(StaleRead(error))),

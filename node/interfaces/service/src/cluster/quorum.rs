@@ -65,8 +65,25 @@ impl NodeContext {
         while !self.is_stale() && is_stale.changed().await.is_ok() {}
     }
 
-    /// Waits until this node has applied every write that was acknowledged before this call, on any node.
+    /// Waits until a read is current, and cannot reveal anybody who was erased before the cluster was restored.
     pub async fn read_barrier(&self) -> Result<(), ApiError> {
+        self.wait_for_read_index().await?;
+        let erased = self.until(|state| state.reapplied_erasures() == 0);
+        tokio::time::timeout(limits::READ_BARRIER_TIMEOUT, erased).await.or_else(|_| self.check_erasures_reapplied())
+    }
+
+    pub fn check_erasures_reapplied(&self) -> Result<(), ApiError> {
+        match self.state.read().reapplied_erasures() {
+            0 => Ok(()),
+            count => {
+                let what = format!("the restored cluster has yet to apply {count} later erasures again");
+                Err(ApiError::new(code::UNAVAILABLE, what, "wait and retry; calls are served meanwhile"))
+            }
+        }
+    }
+
+    /// Waits until this node has applied every write that was acknowledged before this call, on any node.
+    pub async fn wait_for_read_index(&self) -> Result<(), ApiError> {
         let deadline = tokio::time::Instant::now() + limits::READ_BARRIER_TIMEOUT;
         let index = loop {
             if self.is_partitioned() || tokio::time::Instant::now() >= deadline {

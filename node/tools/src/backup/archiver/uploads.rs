@@ -168,7 +168,7 @@ impl Uploads {
             }
             for (key, value) in page {
                 if let Some(row) = decode_row::<RecordingRow>(&value).filter(|row| !row.is_message) {
-                    let began_at = self.context.state.read().meta.clock.written_at(Some(row.id.0), row.started_at);
+                    let began_at = self.context.state.read().written_at(Some(row.id.0), row.started_at);
                     let wait = self.due_in(began_at);
                     if !wait.is_zero() {
                         return Some(wait);

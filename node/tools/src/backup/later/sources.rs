@@ -179,7 +179,10 @@ impl<'a> Sources<'a> {
             }
             let result = match self.keys.iter().find(|key| key.id() == id) {
                 Some(key) => self.add_archive(&Repository::new(backend.clone(), key)).map_err(|error| error.what),
-                None if owner.is_some() => Err("it has later data of this site, but its key was not given".to_owned()),
+                None if owner.is_some() => Err(format!(
+                    "it has later data of this site, from cluster {}, but its key was not given",
+                    end.cluster
+                )),
                 None => Err("it may have later data of this site, but its key was not given".to_owned()),
             };
             self.archives.push(id);

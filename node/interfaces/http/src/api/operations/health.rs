@@ -55,7 +55,11 @@ fn readiness_notes(context: &NodeContext) -> Vec<String> {
 }
 
 pub async fn ready(Bypass(context): Bypass, ConnectInfo(peer): ConnectInfo<Peer>) -> impl IntoResponse {
-    let reasons = context.unready_reasons();
+    let mut reasons = context.unready_reasons();
+    // A stalled node may be holding the state's lock.
+    if reasons.is_empty() {
+        reasons.extend(context.check_erasures_reapplied().err().map(|error| error.0.what));
+    }
     let status = if reasons.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let mut body = json!({ "ready": reasons.is_empty(), "why": reasons });
     // During a stall, building the notes could block on the same lock.

@@ -63,21 +63,23 @@ pub async fn import(
     });
     merged_site.changed.extend(merged_site.follow_me.keys().cloned());
     let rows = merged_site.passwords.len() + merged_site.passwordless.len();
-    let parsed = ParsedSite {
+    let mut parsed = ParsedSite {
         site: merged_site.site,
         text: row.text.clone(),
         passwords: merged_site.passwords,
         generated: merged_site.passwordless,
         ..ParsedSite::default()
     };
-    let (secrets, generated) = seal_secrets(&context, &parsed);
+    let withheld = crate::api::site::predecessors::withhold(&context, &mut parsed, row.version, false);
+    let (secrets, mut generated) = seal_secrets(&context, &parsed);
+    generated.extend(withheld.passwords);
     merged_site.changed.extend(secrets.iter().map(|secret| secret.0.clone()));
     let updated = merged_site.changed.difference(&merged_site.added).count();
     let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
     (result.added, result.removed) = (count(merged_site.added.len()), count(merged_site.removed.len()));
     (result.updated, result.disabled) = (count(updated), count(merged_site.disabled));
     result.unchanged = count(rows.saturating_sub(merged_site.added.len() + updated));
-    result.warnings = merged_site.warnings;
+    result.warnings = [merged_site.warnings, withheld.warnings].concat();
     result.warnings.extend(mail_server_warning(&context, &parsed.site));
     if !dry_run && (!secrets.is_empty() || parsed.site != *row.site) {
         let plan = plan(&context, &parsed.site, row.version);

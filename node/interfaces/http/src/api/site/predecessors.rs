@@ -26,13 +26,14 @@ pub(super) const WARNING: &str = "the previous holder's";
 const HOLDERS_MAX: usize = 8;
 
 #[derive(Default)]
-pub(super) struct Withheld {
-    pub(super) warnings: Vec<String>,
-    pub(super) passwords: Vec<api::GeneratedSecret>,
+pub(crate) struct Withheld {
+    pub(crate) warnings: Vec<String>,
+    pub(crate) passwords: Vec<api::GeneratedSecret>,
 }
 
-/// Removes the previous holders' settings from a site that is about to replace version `base`.
-pub(super) fn withhold(context: &NodeContext, parsed: &mut ParsedSite, base: u64) -> Withheld {
+/// Removes the previous holders' settings from a site that is about to replace version `base`. `is_parsed` is false if it
+/// was derived from the stored version, which already lacks the values withheld so far.
+pub(crate) fn withhold(context: &NodeContext, parsed: &mut ParsedSite, base: u64, is_parsed: bool) -> Withheld {
     let Some(active) = context.site().ok().filter(|_| context.has_level(4)) else {
         return Withheld::default();
     };
@@ -51,7 +52,7 @@ pub(super) fn withhold(context: &NodeContext, parsed: &mut ParsedSite, base: u64
             passed.push((Extension::from(handover.name), until));
         }
     }
-    apply(context, parsed, &passed, true)
+    apply(context, parsed, &passed, is_parsed)
 }
 
 /// Does the same for an extension that was just given to a portal user, in a site version of its own. Returns a warning.
@@ -88,7 +89,6 @@ fn site_at(context: &NodeContext, tenant: &TenantId, version: u64) -> Option<Sit
 }
 
 /// `passed` has each extension that changes hands now, with the last site version of its previous holder.
-/// `is_parsed` is false if the site is a stored version, which already lacks the values withheld so far.
 fn apply(context: &NodeContext, parsed: &mut ParsedSite, passed: &[(Extension, u64)], is_parsed: bool) -> Withheld {
     let (tenant, realm) = (parsed.site.tenant.clone(), parsed.site.realm().to_owned());
     let (mailboxes, extensions) = (&mut parsed.site.mailboxes, &parsed.site.extensions);
@@ -110,7 +110,7 @@ fn apply(context: &NodeContext, parsed: &mut ParsedSite, passed: &[(Extension, u
         let pin = spec.as_mut().and_then(|spec| spec.pin.take_if(|pin| row.pin.as_ref() == Some(pin)));
         let email = spec.and_then(|spec| spec.email.take_if(|email| row.email.as_ref() == Some(email)));
         // A value that has left the files may be entered again deliberately.
-        if is_parsed {
+        if is_parsed && !parsed.site.imported.contains(extension) {
             (row.pin, row.email) = (pin.clone(), email.clone());
         }
         let is_former = |credentials: &Credentials| {

@@ -108,7 +108,7 @@ pub(crate) async fn submit(
     check_pinned_scripts(&before, &parsed.site).map_err(ApiError)?;
     let source = UploadedSiteFile { file: &file, text: &parsed.text };
     check_service_addresses(context, &parsed.site, Some(source)).await?;
-    let withheld = predecessors::withhold(context, &mut parsed, base);
+    let withheld = predecessors::withhold(context, &mut parsed, base, true);
     let mut plan = plan(context, &parsed.site, base);
     plan.warnings.extend(withheld.warnings);
     plan.warnings.extend_from_slice(&parsed.ineffective);
