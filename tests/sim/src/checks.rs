@@ -460,7 +460,9 @@ impl World {
             .map(|(key, _)| key.get(8..).and_then(decode_row))
             .filter(|deadline| !matches!(deadline, Some(Deadline::Hours(..))))
             .collect();
-        if timers.len() > 1 + agents {
+        // A wrap-up that ends early leaves its deadline behind, so one agent may have several.
+        let distinct = timers.iter().enumerate().filter(|(index, timer)| !timers[..*index].contains(timer));
+        if distinct.count() > 1 + agents {
             let reason = format!("deadlines remain in an idle cluster: {timers:?}");
             self.record_violation("orphan-timer", reason);
         }

@@ -3,7 +3,7 @@
 //! The real restore commands and timeline bound are used. What `strowgerd restore` carries over from later states needs
 //! files and keys, and has tests with real processes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_actors::wake::WakeHub;
 use strowger_engine::PbxMachine;
@@ -34,8 +34,8 @@ impl World {
             self.backup = (is_usable && is_current).then(|| (self.nodes[&node].disk.clone(), self.now()));
             return;
         };
-        let first = restore(backup, self.now() - taken_at + RESTORE_MS, self.raft.last());
-        match first.and_then(|disk| restore(disk.clone(), RESTORE_MS, disk.applied)) {
+        let first = restore(backup, self.now() - taken_at + RESTORE_MS, self.raft.last(), &self.arrived);
+        match first.and_then(|disk| restore(disk.clone(), RESTORE_MS, disk.applied, &self.arrived)) {
             Ok(_) => self.count("restores"),
             Err(reason) => self.record_violation("restore", reason),
         }
@@ -43,7 +43,7 @@ impl World {
 }
 
 /// Restores a backup that is `age_ms` old, whose timeline has gone on to `last_index`.
-fn restore(mut disk: Disk, age_ms: u64, last_index: u64) -> Result<Disk, String> {
+fn restore(mut disk: Disk, age_ms: u64, last_index: u64, arrived: &BTreeMap<CallId, u64>) -> Result<Disk, String> {
     let mut meta: MetaRow = disk.get(Table::Meta, META_KEY).and_then(|row| decode_row(&row)).ok_or("no meta row")?;
     let (point, now) = (LogPoint { cluster: String::new(), index: disk.applied, at: meta.now }, meta.now.plus(age_ms));
     let first_index = point.unreached_index(now).filter(|index| *index >= last_index);
@@ -58,7 +58,7 @@ fn restore(mut disk: Disk, age_ms: u64, last_index: u64) -> Result<Disk, String>
     let state = SharedState::default();
     let mut machine = PbxMachine::new(state.clone(), Box::new(WakeHub::default()));
     machine.restore(&disk);
-    let live: Vec<CallId> = state.read().calls.keys().copied().collect();
+    let live: Vec<CallId> = state.read().calls.keys().copied().filter(|call| arrived.contains_key(call)).collect();
     let (index, commands) = (first_index + 1, restore_commands(now));
     let proposals: Vec<Proposal> = (1..)
         .zip(&commands)

@@ -118,7 +118,7 @@ impl World {
     /// Checks the lead calls that an entry started or ended.
     pub fn check_lead_calls(&mut self, cdrs: &[CdrRow], state: &State) {
         for cdr in cdrs {
-            if let Some(reason) = self.check_lead_call(cdr) {
+            if let Some(reason) = self.check_lead_call(cdr, state.meta.index) {
                 self.record_violation("forbidden-call", format!("{} dials {} {reason}", cdr.call, cdr.to));
             }
         }
@@ -146,11 +146,10 @@ impl World {
         }
     }
 
-    fn check_lead_call(&mut self, cdr: &CdrRow) -> Option<&'static str> {
+    fn check_lead_call(&mut self, cdr: &CdrRow, index: u64) -> Option<&'static str> {
         let (task, person) = with_person(cdr.task.as_ref()?)?;
-        let legs = cdr.legs.iter().filter(|leg| is_trunk_leg(leg));
-        let recorded_at = legs.map(|leg| leg.started_at).min()?;
-        let dialled_at = *self.oracle.dialled.get(&cdr.call).unwrap_or(&recorded_at);
+        cdr.legs.iter().find(|leg| is_trunk_leg(leg))?;
+        let dial_index = *self.oracle.dialled.get(&cdr.call).unwrap_or(&index);
         if !self.oracle.leads.checked.insert(cdr.call) {
             return None;
         }
@@ -159,7 +158,7 @@ impl World {
         let attempts = oracle.leads.attempts.entry(person).or_default();
         *attempts += u32::from(!is_refundable(cdr));
         let mut opt_outs = (0..PHONES).filter_map(|phone| oracle.opted_out.get(&number(person, phone)?));
-        if opt_outs.any(|since| *since < dialled_at) {
+        if opt_outs.any(|since| *since < dial_index) {
             Some("whose owner has opted out")
         } else if *attempts > WEEKLY_CAP {
             Some("beyond the weekly cap")

@@ -13,7 +13,6 @@ use strowger_model::number::E164;
 use strowger_model::outbound::compliance::PredictiveCallStatus;
 use strowger_model::outbound::task::CallTask;
 use strowger_model::ports::Proposal;
-use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{leads, site};
@@ -32,10 +31,11 @@ pub struct Oracle {
     pub is_imported: bool,
     /// The customer matching each call's caller ID.
     pub callers: BTreeMap<CallId, CustomerId>,
-    /// Numbers that have opted out of campaigns, and when.
-    pub opted_out: BTreeMap<E164, TimeMs>,
-    /// Dialled campaign calls, with the cluster time of the dial. A clock step shifts the time in the CDR.
-    pub dialled: BTreeMap<CallId, TimeMs>,
+    /// Numbers that have opted out of campaigns, with the log index of the opt-out. Times cannot order an opt-out
+    /// against a dial, because the clock may step back between them.
+    pub opted_out: BTreeMap<E164, u64>,
+    /// Dialled campaign calls, with the log index of the dial.
+    pub dialled: BTreeMap<CallId, u64>,
     /// The number of dialled campaign calls.
     pub dials: u64,
     /// Attempts per task since its customer last answered or rescheduled.
@@ -126,7 +126,7 @@ impl Oracle {
         match change {
             CrmChange::Task(TaskChange::OptOut(requests)) => {
                 for request in requests {
-                    self.opt_out(request.number, state.meta.now);
+                    self.opt_out(request.number, state.meta.index);
                 }
             }
             CrmChange::Task(TaskChange::Reschedule { task, .. }) => {
@@ -145,15 +145,15 @@ impl Oracle {
                 let call = state.calls.get(&wrap_up.call);
                 let has_ended = call.is_none_or(|call| call.is_cdr_written);
                 if let Some(number) = dialled_number(wrap_up, state).filter(|_| has_ended) {
-                    self.opt_out(number, state.meta.now);
+                    self.opt_out(number, state.meta.index);
                 }
             }
             _ => {}
         }
     }
 
-    fn opt_out(&mut self, number: E164, now: TimeMs) {
-        self.opted_out.entry(number).or_insert(now);
+    fn opt_out(&mut self, number: E164, index: u64) {
+        self.opted_out.entry(number).or_insert(index);
     }
 
     fn check_calls(&mut self, plan: &Plan, cdrs: &[CdrRow], state: &State) -> Result<(), Violation> {
@@ -161,9 +161,9 @@ impl Oracle {
             let Some(task) = &cdr.task else {
                 continue;
             };
-            self.check_call(plan, (cdr.call, task), &cdr.legs)?;
+            self.check_call(plan, (cdr.call, task), &cdr.legs, state.meta.index)?;
             if cdr.final_outcomes().iter().any(|outcome| outcome.name == site::DNC_OUTCOME) {
-                self.opt_out(task.number, state.meta.now);
+                self.opt_out(task.number, state.meta.index);
             }
             if is_refundable(cdr)
                 && let Some(attempts) = self.attempts.get_mut(&task.id)
@@ -194,7 +194,7 @@ impl Oracle {
             let Some(task) = &call.task else {
                 continue;
             };
-            self.check_call(plan, (call.id, task), &call.legs)?;
+            self.check_call(plan, (call.id, task), &call.legs, state.meta.index)?;
             let mut legs = call.legs.iter();
             let is_dialled = legs.any(|leg| is_trunk_leg(leg) && leg.is_live());
             let other = is_dialled.then(|| live.insert(task.number, call.id));
@@ -207,7 +207,13 @@ impl Oracle {
     }
 
     /// Checks a campaign call once, when its customer is first dialled.
-    fn check_call(&mut self, plan: &Plan, (call, task): (CallId, &CallTask), legs: &[LegRow]) -> Result<(), Violation> {
+    fn check_call(
+        &mut self,
+        plan: &Plan,
+        (call, task): (CallId, &CallTask),
+        legs: &[LegRow],
+        index: u64,
+    ) -> Result<(), Violation> {
         let mut trunk_legs = legs.iter().filter(|leg| is_trunk_leg(leg));
         let Some(at) = trunk_legs.next().map(|leg| leg.started_at) else {
             return Ok(());
@@ -215,15 +221,15 @@ impl Oracle {
         if self.dialled.contains_key(&call) {
             return Ok(());
         }
-        self.dialled.insert(call, at);
+        self.dialled.insert(call, index);
         self.dials += 1;
         let attempts = self.attempts.entry(task.id).or_default();
         *attempts += 1;
         // The attempt limit is checked only for these campaigns. In the others, a new callback promise or a list
         // recycle resets the count.
         let is_limited = [site::MANUAL_CAMPAIGN, site::PREDICTIVE].contains(&task.campaign.as_str());
-        let opted_out_at = self.opted_out.get(&task.number);
-        let reason = if opted_out_at.is_some_and(|since| *since < at) {
+        let opt_out_index = self.opted_out.get(&task.number);
+        let reason = if opt_out_index.is_some_and(|since| *since < index) {
             "despite an opt-out"
         } else if !site::is_open(plan, at) {
             "outside calling hours"
