@@ -178,7 +178,7 @@ pub fn registrations(server: &Server, first: u32) -> Sipp {
 
 /// Starts the callees.
 pub fn start_callees() -> Running {
-    sipp("stay", 6_090).calls(1_000_000, 10).start()
+    sipp("answer_until_bye", 6_090).calls(1_000_000, 10).start()
 }
 
 /// A SIPp scenario in which the first half of the extensions calls the second half.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use strowger_tests::api::ApiResponse;
-use strowger_tests::bench::{EFFECT_ROUNDS, baseline, effect, median, percentile};
+use strowger_tests::bench::{EFFECT_ROUNDS, baseline, effect, median};
 use strowger_tests::binaries;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::sipp::Sipp;
@@ -33,7 +33,7 @@ pub fn measure(text: &mut String) {
         let path = "/v1/agents/s001";
         let (local, current): (Vec<f64>, Vec<f64>) =
             (0..READS).map(|_| (time(|| api.get_local(path)), time(|| api.get(path)))).unzip();
-        let (local, current) = (percentile(&local, 50), percentile(&current, 50));
+        let (local, current) = (median(&local), median(&current));
         let _ = writeln!(text, "| {role} | {local:.2} | {current:.2} | {:.2} |", current - local);
     }
     drop(cluster);

@@ -189,7 +189,7 @@ fn check_bye_reaches_contact(cluster: &mut Cluster, user: &str, before_move: boo
         .timeout(DEADLINE);
     // A node that was restarted may not have bound the address yet.
     eventually(DEADLINE, "the phone registers", || (registration.run().successful == 1).then_some(()));
-    let callee = Sipp::new("stay", contact).tcp().short_messages();
+    let callee = Sipp::new("answer_until_bye", contact).tcp().short_messages();
     let callee = callee.timeout(DEADLINE).start();
     eventually(DEADLINE, "the phone is listening", || TcpListener::bind(contact).is_err().then_some(()));
     let host = IpAddr::from([127, 0, 0, 74]);

@@ -54,7 +54,7 @@ fn sustains_thousand_calls_and_fifty_cps() {
     let pair =
         |n: u32| Pair { server: servers[n as usize % servers.len()], caller: login(n), callee: login(calls + n) };
     let active_calls = CallLoad::establish(&(0..calls).map(pair).collect::<Vec<_>>());
-    let _device = answering_sipp("stay").start();
+    let _device = answering_sipp("answer_until_bye").start();
     let mut callers = SippPool::start("calls", &servers, rate, |node, rate| {
         let first = 2 * calls + 100 * node;
         let rows = (0..100).map(|n| format!("{};{}", row(first + n), 3_001 + n));

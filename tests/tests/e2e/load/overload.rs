@@ -74,7 +74,11 @@ fn start_callees(server: SocketAddr) -> Running {
     let count = u32::try_from(half).expect("fits in u32");
     let registered = registering.calls(count, 100).run();
     assert_eq!(registered.successful, u64::from(count), "{registered:?}");
-    Sipp::new("stay", phone).calls(1_000_000, 10).max_concurrent(100_000).timeout(Duration::from_secs(600)).start()
+    Sipp::new("answer_until_bye", phone)
+        .calls(1_000_000, 10)
+        .max_concurrent(100_000)
+        .timeout(Duration::from_secs(600))
+        .start()
 }
 
 /// Calls per second that were answered in time.

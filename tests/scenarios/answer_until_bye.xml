@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- A phone that answers immediately and waits for the other end to hang up. -->
-<scenario name="stay">
+<scenario name="answer_until_bye">
   <recv request="INVITE"/>
   <send>
     <![CDATA[
