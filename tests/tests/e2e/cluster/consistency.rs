@@ -51,8 +51,11 @@ fn minority_node_explains_itself_but_serves_no_personal_data() {
         assert_eq!(status(&revoked, path), 503, "{path}");
     }
     assert_eq!(status(&cluster.api(1), "/v1/backup"), 503);
-    let nodes = cluster.api(1).list("/v1/nodes").expect("the node explains its state");
-    assert_eq!(nodes.iter().filter(|node| node["state"] == "down").count(), 2, "{nodes:?}");
+    // The failure detector times each peer separately, so one may still be a suspect.
+    eventually(DEADLINE, "both peers are reported down", || {
+        let nodes = cluster.api(1).list("/v1/nodes").expect("the node explains its state");
+        (nodes.iter().filter(|node| node["state"] == "down").count() == 2).then_some(())
+    });
     assert!(run(&["customer", "show", "C1"]).contains("Confidential"));
     let (code, report, _) = cluster.command(&["doctor"]);
     assert!(code != 0 && !report.contains("no leader"), "{report}");
