@@ -279,6 +279,11 @@ pub trait Legs: Send + Sync + 'static {
     /// Sends a digit to the far end of a leg, in its DTMF mode.
     fn send_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
 
+    /// Decrypts the digits of a sealed DTMF sequence.
+    fn open_dtmf(&self, _sealed: &[u8]) -> Option<String> {
+        None
+    }
+
     /// Handles a digit as if the far end of a leg had sent it.
     fn inject_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
 

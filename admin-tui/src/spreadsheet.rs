@@ -111,7 +111,7 @@ impl Layout {
     }
 }
 
-const CALLS: [(&str, u8, &str, Kind); 23] = [
+const CALLS: [(&str, u8, &str, Kind); 24] = [
     ("Started", 19, "started_at", Kind::Time),
     ("From", 18, "from", Kind::Text),
     ("To", 18, "to", Kind::Text),
@@ -135,6 +135,7 @@ const CALLS: [(&str, u8, &str, Kind); 23] = [
     ("Answered by", 12, "answered_by", Kind::Text),
     ("Callback of", 20, "callback", Kind::Text),
     ("No sound from", 18, "no_sound_from", Kind::Names),
+    ("Trunk time (s)", 14, "trunk_ms", Kind::ExactDuration),
 ];
 
 /// Excel's numeric precision, in digits.

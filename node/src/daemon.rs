@@ -74,6 +74,10 @@ impl NodeFacade for TelephonyFacade {
         strowger_engine::import_leads
     }
 
+    fn explain_task(&self) -> strowger_state::outbound::ExplainTask {
+        strowger_engine::explain_task
+    }
+
     fn serves_sip(&self) -> bool {
         self.0.is_serving()
     }

@@ -75,6 +75,10 @@ impl NodeFacade for StubNode {
         strowger_engine::import_leads
     }
 
+    fn explain_task(&self) -> strowger_state::outbound::ExplainTask {
+        strowger_engine::explain_task
+    }
+
     fn serves_sip(&self) -> bool {
         true
     }

@@ -410,6 +410,8 @@ export default {
   hint_no_phone: 'For calls, connect your desk phone or use the softphone. Chat and e-mail need no phone.',
   in_queue: 'Queue: {name}',
   lead_columns: 'Lead details',
+  open_lead: 'Lead in campaign {name}',
+  dnc_warning: 'This person is on the do-not-call list',
   call_data: 'Call data',
   data_ivr_path: 'IVR path',
   data_diverted_from: 'Forwarded from',

@@ -410,6 +410,8 @@ export default {
   hint_no_phone: '接听电话请连接话机或使用软电话。聊天和邮件无需话机。',
   in_queue: '队列：{name}',
   lead_columns: '名单信息',
+  open_lead: '外呼活动 {name} 的名单客户',
+  dnc_warning: '此人在禁呼名单中',
   call_data: '随路数据',
   data_ivr_path: 'IVR 轨迹',
   data_diverted_from: '呼转号码',

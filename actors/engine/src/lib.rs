@@ -76,3 +76,13 @@ pub fn import_leads(
 ) -> Result<LeadsImported, Rejection> {
     Engine::ref_cast_mut(state).import_leads(rows, tenant, batch)
 }
+
+/// The decision that the contact gate would make for a task now.
+pub fn explain_task(
+    state: &State,
+    rows: &dyn strowger_model::ports::RowsRead,
+    site: &strowger_model::site::Site,
+    task: &strowger_model::outbound::task::Task,
+) -> strowger_state::outbound::GateDecision {
+    Engine::ref_cast(state).explain_task(rows, site, task)
+}

@@ -34,7 +34,11 @@ impl CallState {
         for queued in &row.dtmf {
             if queued.serial > sender.serial && queued.epoch == row.epoch {
                 sender.serial = queued.serial;
-                sender.pending.extend(queued.sequence.steps().map(|(digit, ms)| Step {
+                let mut sequence = queued.sequence.clone();
+                if let Some(digits) = self.context.legs.open_dtmf(&sequence.sealed) {
+                    sequence.digits = digits;
+                }
+                sender.pending.extend(sequence.steps().map(|(digit, ms)| Step {
                     leg: queued.leg,
                     digit: DtmfDigit::parse(digit),
                     duration_ms: queued.sequence.duration_ms,

@@ -3,7 +3,7 @@
 use strowger_model::breaker::dial::{DialHold, HoldCause};
 use strowger_model::breaker::{BreakerRow, CallProvider, OpenBreaker};
 use strowger_model::call::CallRow;
-use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::ids::{ListId, TenantKey, TrunkName};
 use strowger_model::limits;
 use strowger_model::site::{ContentSpec, Site};
 
@@ -62,6 +62,16 @@ pub fn trunk_key((tenant, name): &TenantKey<TrunkName>) -> BreakerKey {
 
 impl State {
     pub fn trunk_outage(&self, trunk: &TenantKey<TrunkName>) -> Option<&OpenBreaker> {
-        self.breakers.get(&trunk_key(trunk))?.open.as_ref()
+        self.outage_for(trunk, None)
+    }
+
+    /// The trunk's open breaker, unless it holds only a list other than `list`.
+    pub fn outage_for(&self, trunk: &TenantKey<TrunkName>, list: Option<ListId>) -> Option<&OpenBreaker> {
+        self.breakers.get(&trunk_key(trunk))?.open.as_ref().filter(|open| open.list.is_none() || open.list == list)
+    }
+
+    /// The lead lists that are held for their invalid numbers.
+    pub fn held_lists(&self) -> impl Iterator<Item = (ListId, &OpenBreaker)> {
+        self.breakers.values().filter_map(|row| row.open.as_ref()).filter_map(|open| Some((open.list?, open)))
     }
 }

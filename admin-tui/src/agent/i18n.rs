@@ -84,6 +84,8 @@ texts! {
     Search "search" "知识库"
     OfferAccepted "accepted" "已接受"
     OfferDeclined "declined" "已拒绝"
+    OpenLead "Lead in campaign" "名单所属活动"
+    DncWarning "This person is on the do-not-call list" "此人在禁呼名单中"
     FillField "answer" "填写"
     Confirm "confirm" "正确"
     StillCorrect "still correct?" "是否仍然正确？"

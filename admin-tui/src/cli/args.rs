@@ -376,9 +376,9 @@ pub enum Verb {
         #[command(subcommand)]
         verb: StatementVerb,
     },
-    /// Summarise a call and explain its ACD routing decisions
+    /// Explain a call's ACD routing decisions, or why a lead is or is not dialled
     Why {
-        /// Call ID
+        /// Call or task ID
         call: String,
     },
     /// Follow the event stream, one event per line

@@ -544,6 +544,14 @@ shapes! {
     /// The result of a lead import.
     TASKS_IMPORTED: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
         csv ["made" "known" "rejects" "reached" "finished" "dnc" "updated"];
+    /// The result of undoing a lead import.
+    LEAD_IMPORT_UNDO: ["LIST" "list", "REMOVED" "removed", "RESTORED" "restored", "DNC REMOVED" "dnc_removed", "KEPT" "kept"],
+        csv ["list" "imported_at" "removed" "restored" "dnc_removed" "kept"];
+    /// The contact gate's decision for a task.
+    TASK_DECISION: ["DECISION" "decision", "SUMMARY" "summary"], csv ["decision" "summary" "until"];
+    /// A number of a caller ID pool.
+    CAMPAIGN_CALLER_ID: ["CALLER ID" "caller_id", "TODAY" "calls_today", "DIALLED" "dialled", "ANSWERED" "answered",
+        "ANSWER %" "answer_percent"], csv ["caller_id" "calls_today" "dialled" "answered" "answer_percent"];
     /// A lead list.
     LEAD_LIST: ["CAMPAIGN" "campaign", "LIST" "name", "STATE" "state", "PRIORITY" "priority", "LEADS" "leads",
         "LEFT" "left", "ATTEMPTED" "attempted", "REACHED" "reached", "CONVERTED" "converted", "EXPIRES" "expires_at"],

@@ -246,6 +246,8 @@ tables! {
     Compliance = 135, "compliance";
     /// Recent campaign attempts, by week and hashed number or customer.
     AttemptLog = 165, "attempt_log";
+    /// What lead imports have changed, by import.
+    LeadJournal = 166, "lead_journal";
     /// Shifts, by day, tenant and agent.
     Shift = 158, "shift";
     /// The time that agents spent in each state, in log order.

@@ -58,6 +58,8 @@ export function ScreenPop(desk, call) {
       ${Chips(desk, call)}
       ${Candidates(desk)}
       ${desk.tasks.task && CampaignTask(desk.tasks.task)}
+      ${desk.tasks.dnc && Callout('warning', 'ban', html`<strong role="alert">${say('dnc_warning')}</strong>`)}
+      ${desk.tasks.open_in && Callout('', 'megaphone', say('open_lead', { name: desk.tasks.open_in }))}
       ${call.secrets.length > 0 && Callout('', 'lock',
         joined(...call.secrets.map(({ secret, outcome }) => `${secret}: ${say(`secret_${outcome}`)}`).reverse()))}
       ${call.notes.map(({ agent, by, text }) => Callout('note', 'messages-square', Lines(text, displayName(desk, agent) ?? by)))}

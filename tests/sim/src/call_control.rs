@@ -17,7 +17,7 @@ pub fn command(world: &mut World, state: &State) -> Option<Command> {
     match (world.rng.range(0, 3), world.rng.pick(&calls).copied()) {
         (0 | 1, Some(call)) => act(Action::Redirect { call, to: to.to_owned() }),
         (2, Some(call)) => {
-            let sequence = DtmfSequence { digits: "1w2".to_owned(), duration_ms: 100, is_received: false };
+            let sequence = DtmfSequence { digits: "1w2".to_owned(), duration_ms: 100, ..DtmfSequence::default() };
             act(Action::SendDtmf { call, leg: None, sequence, agent: None })
         }
         _ => {

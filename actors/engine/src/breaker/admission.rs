@@ -6,7 +6,7 @@
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::breaker::dial::{AutoDial, DialHold, HoldCause, Refunds};
 use strowger_model::breaker::{CallProvider, next_slot, take_slot};
-use strowger_model::ids::{CallId, TenantKey, TrunkName};
+use strowger_model::ids::{CallId, ListId, TenantKey, TrunkName};
 use strowger_model::limits;
 use strowger_model::pbx::dial_plan::outbound_route;
 use strowger_model::site::Site;
@@ -28,12 +28,13 @@ pub(crate) struct DialTarget<'a> {
     /// Restricts the call to this trunk.
     pub(crate) trunk: Option<&'a TrunkName>,
     pub(crate) refunds: Refunds,
+    pub(crate) list: Option<ListId>,
 }
 
 impl Engine {
     pub(crate) fn dial_hold(&self, site: &Site, target: DialTarget<'_>) -> Option<DialHold> {
         let trunks = self.candidate_trunks(site, target, 0);
-        let holds = trunks.iter().map(|trunk| self.trunk_hold(site, trunk, target.refunds));
+        let holds = trunks.iter().map(|trunk| self.trunk_hold(site, trunk, target));
         // One trunk without a hold is enough to dial, so any `None` short-circuits.
         let holds: Vec<DialHold> = holds.collect::<Option<_>>()?;
         holds.into_iter().min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
@@ -45,9 +46,9 @@ impl Engine {
         let now = self.state.meta.now;
         let site = self.site(&self.state.calls.get(&id)?.tenant).filter(|_| self.has_level(3))?.clone();
         self.state.calls.get_mut(&id)?.auto_dial =
-            Some(Box::new(AutoDial { item, refunds: target.refunds, ..AutoDial::default() }));
+            Some(Box::new(AutoDial { item, refunds: target.refunds, list: target.list, ..AutoDial::default() }));
         let mut trunks = self.candidate_trunks(&site, target, id.0).into_iter();
-        let trunk = trunks.find(|trunk| self.trunk_hold(&site, trunk, target.refunds).is_none())?;
+        let trunk = trunks.find(|trunk| self.trunk_hold(&site, trunk, target).is_none())?;
         let (key, cps_out) = (trunk_key(&trunk), self.cps_out(&trunk));
         if self.state.breakers.get(&key).map_or(cps_out, |row| row.automatic_rate(cps_out, now)).is_some() {
             // Reserve the slot on admission, because the call may ring its agent before it dials.
@@ -69,16 +70,17 @@ impl Engine {
             .collect()
     }
 
-    fn trunk_hold(&self, site: &Site, trunk: &TenantKey<TrunkName>, refunds: Refunds) -> Option<DialHold> {
+    fn trunk_hold(&self, site: &Site, trunk: &TenantKey<TrunkName>, target: DialTarget<'_>) -> Option<DialHold> {
         let now = self.state.meta.now;
         let recheck = now.plus(limits::DIAL_RECHECK_MS);
-        let rotation = ROTATION_MS * u64::from(refunds.count.min(ROTATION_STEPS));
+        let rotation = ROTATION_MS * u64::from(target.refunds.count.min(ROTATION_STEPS));
         let (cause, until) = if self.state.trunks.get(trunk).is_some_and(|row| row.is_disabled) {
             (HoldCause::Disabled, recheck)
-        } else if let Some(open) = self.trunk_outage(trunk)
+        } else if let Some(open) = self.outage_for(trunk, target.list)
             && open.probe_at.plus(rotation) > now
         {
-            (HoldCause::Open(open.reason.clone()), open.probe_at.plus(rotation))
+            let cause = if open.list.is_some() { HoldCause::InvalidNumbers } else { HoldCause::Open };
+            (cause(open.reason.clone()), open.probe_at.plus(rotation))
         } else if !self.has_trunk_capacity(site, trunk) {
             (HoldCause::Full, now.plus(limits::CPS_OUT_WINDOW_MS))
         } else {
@@ -97,7 +99,7 @@ impl Engine {
         let row = self.state.callbacks.get(&origin).filter(|row| row.from.extension.is_none())?;
         let site = self.site(&row.tenant)?;
         let to = self.callback_number(site, row, &row.from);
-        let hold = self.dial_hold(site, DialTarget { to: &to, trunk: None, refunds: row.refunds })?;
+        let hold = self.dial_hold(site, DialTarget { to: &to, trunk: None, refunds: row.refunds, list: None })?;
         self.retry_callback_at(origin, hold.until);
         Some(())
     }
@@ -105,6 +107,6 @@ impl Engine {
     pub(crate) fn admit_callback_call(&mut self, id: CallId, row: &CallbackRow) -> Option<()> {
         let site = self.site(&row.tenant).filter(|_| row.from.extension.is_none())?;
         let to = self.callback_number(site, row, &row.from);
-        self.begin_auto_dial(id, row.id.0, DialTarget { to: &to, trunk: None, refunds: row.refunds })
+        self.begin_auto_dial(id, row.id.0, DialTarget { to: &to, trunk: None, refunds: row.refunds, list: None })
     }
 }

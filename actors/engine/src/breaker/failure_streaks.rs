@@ -2,7 +2,7 @@
 //! on every call.
 //!
 //! A real call list yields mixed results, so the breaker opens only after a long streak of calls, in dial order, that
-//! end with the same status.
+//! end with the same status. A streak of invalid numbers from a single lead list holds only that list.
 
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::breaker::{CallProvider, CalleeResult};
@@ -16,6 +16,8 @@ use crate::Engine;
 /// Pseudo-status for a ring timeout, whichever side ends the call.
 pub(super) const NO_ANSWER: u16 = 0;
 
+const INVALID_NUMBER: [u16; 4] = [404, 410, 484, 604];
+
 impl Engine {
     /// An answer clears the trunk's failures from all earlier-dialled legs.
     pub(super) fn record_trunk_answer(&mut self, key: &BreakerKey, dialled: (LegId, TimeMs)) -> Option<()> {
@@ -24,7 +26,7 @@ impl Engine {
         if !is_answered_since(results, leg) {
             results.retain(|result| result.leg > leg);
             // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a streak.
-            results.insert(0, CalleeResult { leg, status: None, charged: None });
+            results.insert(0, CalleeResult { leg, status: None, charged: None, list: None });
         }
         Some(())
     }
@@ -40,7 +42,9 @@ impl Engine {
         let (call, now, status) = (self.state.calls.get(&id)?, self.state.meta.now, Some(status));
         let dial = call.auto_dialling()?;
         let (refunds, probe) = (dial.refunds, dial.probe.clone().map(CallProvider::Trunk));
-        let result = CalleeResult { leg: dialled.0, status, charged: call.task.as_ref().map(|task| (task.id, id)) };
+        let mut list = dial.list.filter(|_| status.is_some_and(|status| INVALID_NUMBER.contains(&status)));
+        let charged = call.task.as_ref().map(|task| (task.id, id));
+        let result = CalleeResult { leg: dialled.0, status, charged, list };
         if self.breaker_mut(key).run_status() != status {
             self.record_leg_success(key, dialled);
             // A second pass over a list may contain only unreachable numbers.
@@ -48,13 +52,16 @@ impl Engine {
                 return None;
             }
             let streak = self.extend_status_streak(key, result)?;
+            list = list.filter(|_| streak.iter().all(|result| result.list == list));
             let charged = streak.into_iter().filter_map(|result| result.charged);
             let earlier = charged.filter(|(_, call)| *call != id);
             self.state.batch.tasks.refunds.extend(earlier.map(|(task, call)| (key.clone(), task, call)));
+        } else {
+            list = list.filter(|_| self.breaker_mut(key).open.as_ref().is_some_and(|open| open.list == list));
         }
         let reason = format!("{reason} on every call");
         let open = self.open_breaker(key, &reason);
-        open.run_status = status;
+        (open.run_status, open.list) = (status, list);
         // Only a failed probe increases the backoff, not the calls that were in flight when the breaker opened.
         if probe.as_ref() == Some(&key.1) {
             open.back_off(now);

@@ -20,7 +20,7 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(|call| !call.has_tried(&trunk.1));
         call.and_then(CallRow::auto_dialling).is_some_and(|dial| {
             dial.probe.as_ref() != Some(&trunk.1)
-                && self.trunk_outage(trunk).is_some_and(|open| open.probe_at > self.state.meta.now)
+                && self.outage_for(trunk, dial.list).is_some_and(|open| open.probe_at > self.state.meta.now)
         })
     }
 
@@ -70,7 +70,7 @@ impl Engine {
 
     pub(super) fn claim_probe(&mut self, id: CallId, trunk: &TenantKey<TrunkName>) -> Option<()> {
         let now = self.state.meta.now;
-        self.trunk_outage(trunk).filter(|open| open.probe_at <= now)?;
+        self.outage_for(trunk, self.auto_dial_of(id)?.list).filter(|open| open.probe_at <= now)?;
         self.auto_dial_mut(id)?.probe = Some(trunk.1.clone());
         // Keeps other calls from probing meanwhile, yet allows another probe if this one yields no result.
         self.breaker_mut(&trunk_key(trunk)).open.as_mut()?.probe_at = now.plus(limits::PROBE_TIMEOUT_MS);

@@ -56,8 +56,10 @@ impl Engine {
             needs_audio: false,
             is_half_open: false,
             run_status: None,
+            list: None,
         });
         reason.clone_into(&mut open.reason);
+        open.list = None;
         open
     }
 
@@ -87,8 +89,11 @@ impl Engine {
             return;
         };
         row.streak.clear();
-        if row.open.take().is_some() {
-            row.closed_at = Some(now);
+        if let Some(open) = row.open.take() {
+            // A held list says nothing about the carrier's capacity, so it needs no slow start.
+            if open.list.is_none() {
+                row.closed_at = Some(now);
+            }
             row.results.clear();
             self.wake_breaker(key);
             for row in self.state.campaigns.iter_mut_if(|row| row.hold.is_some()) {

@@ -64,6 +64,7 @@ impl Engine {
             return Reply::CallRefused(Cause::BLOCKED);
         }
         let destination = self.route_arrival(&site, &arrived);
+        let destination = self.returned_call_destination(rows, &site, &arrived, &destination).unwrap_or(destination);
         let destination = self.or_follow_me_code(&site, &arrived.from, &arrived.to, destination);
         if let Some(cause) = self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination) {
             return Reply::CallRefused(cause);

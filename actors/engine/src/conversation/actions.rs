@@ -375,6 +375,9 @@ impl Engine {
         {
             self.open_conversation_case(rows, row, kind.clone())?;
         }
+        if let Some(name) = &outcome {
+            self.apply_conversation_outcome(rows, &site, row, name);
+        }
         if let Some(owner) = agent.filter(|_| is_queued(row)) {
             self.claim_conversation(rows, row, owner.clone());
         }

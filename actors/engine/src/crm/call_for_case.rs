@@ -14,6 +14,7 @@ use strowger_model::ports::Rows;
 
 use crate::Engine;
 use crate::crm::customers::set_call_customer;
+use crate::pbx::click_to_dial::DialPurpose;
 
 impl Engine {
     pub(crate) fn call_for_case(
@@ -47,7 +48,8 @@ impl Engine {
             auto_answer,
             ..Dial::new(extension, self.external_dial_string(tenant, number)?)
         };
-        let (call, leg) = self.begin_dial(rows, tenant.clone(), request, self.pick_source_address())?;
+        let (call, leg) =
+            self.begin_dial(rows, tenant.clone(), request, self.pick_source_address(), DialPurpose::Manual)?;
         let site = self.site(tenant).cloned();
         let matched = self.state.calls.get(&call).and_then(|row| row.customer.clone());
         if let Some(customer) = customer.as_ref().map(|customer| &customer.profile.id)

@@ -1,21 +1,29 @@
 //! The effects of case actions: edits, messages and campaign tasks.
 
 use strowger_model::call::data::Variables;
-use strowger_model::conversation::{ConversationParty, Medium, MessageContent, OutboundMessage};
+use strowger_model::conversation::{
+    ConversationParty, ConversationRow, Medium, Message, MessageContent, OutboundMessage,
+};
 use strowger_model::crm::WrittenBy;
 use strowger_model::crm::case::action::{case_variables, render_case_template};
 use strowger_model::crm::case::appointment::BOOKING_HEADER;
-use strowger_model::crm::case::{ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget};
+use strowger_model::crm::case::{
+    ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget, read_case,
+};
 use strowger_model::crm::customer::read_customer;
-use strowger_model::ids::{AccountId, CampaignName};
+use strowger_model::ids::{AccountId, CampaignName, TaskId};
 use strowger_model::limits;
 use strowger_model::number::E164;
+use strowger_model::outbound::person::Person;
 use strowger_model::outbound::personalisation::{EMAIL, NAME, TaskData, address_key};
-use strowger_model::outbound::task::{NewTask, is_do_not_call, keys};
-use strowger_model::ports::{Rows, Table};
+use strowger_model::outbound::task::{NewTask, Task, dnc_entry, is_do_not_call, tasks_of_person};
+use strowger_model::ports::Rows;
 use strowger_model::site::Site;
 
 use crate::Engine;
+
+/// The header of an action's SMS, with the case's id.
+const ACTION_HEADER: &str = "case-action";
 
 const NO_ADDRESS: &str = "the customer has no address on this channel";
 const OPTED_OUT: &str = "the recipient is on the DNC list";
@@ -108,8 +116,7 @@ impl Engine {
             address_key(&address).ok_or("the recipient is not an e-mail address")?;
         } else {
             let number = address.parse::<E164>().ok().ok_or("the recipient is not an E.164 number")?;
-            let lists = [None, case.content.client.as_ref()].map(|list| keys::dnc_entry(&case.tenant, list, number));
-            if lists.iter().any(|key| rows.get(Table::OptOut, key).is_some()) {
+            if self.may_not_text(rows, (site, case), number) {
                 return Ok(skipped(OPTED_OUT));
             }
         }
@@ -128,6 +135,9 @@ impl Engine {
         if !is_customer {
             content.headers.insert(MessageContent::THIRD_PARTY_HEADER.to_owned(), "yes".to_owned());
         }
+        if !is_email && self.has_level(4) {
+            content.headers.insert(ACTION_HEADER.to_owned(), case.id.to_string());
+        }
         let message = OutboundMessage {
             account: account.clone(),
             to: ConversationParty {
@@ -145,6 +155,26 @@ impl Engine {
         };
         let reply = self.start_conversation(rows, &case.tenant, message).map_err(|error| error.to_string())?;
         Ok(ActionResult::Done(reply.message.to_string()))
+    }
+
+    fn may_not_text(&self, rows: &dyn Rows, (site, case): (&Site, &Case), number: E164) -> bool {
+        let client = case.content.client.as_ref();
+        match self.has_level(4) {
+            true => Person::of_number(rows, site, client, (Some(number), None)).dnc_entry(rows, site, client).is_some(),
+            false => dnc_entry(rows, &case.tenant, client, number).is_some(),
+        }
+    }
+
+    /// Whether the recipient of a case action's SMS has opted out while it was queued; `None` for other messages.
+    pub(crate) fn is_action_text_blocked(
+        &self,
+        rows: &dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Option<bool> {
+        let id = message.content.headers.get(ACTION_HEADER).filter(|_| self.has_level(4))?.parse().ok()?;
+        let case = read_case(rows, &row.tenant, id)?;
+        Some(self.may_not_text(rows, (self.site(&row.tenant)?, &case), row.party.address.parse().ok()?))
     }
 
     fn add_action_task(
@@ -186,7 +216,25 @@ impl Engine {
             reason: action.name.clone(),
             data: TaskData { appointment, values },
         };
+        if self.has_level(4)
+            && content.is_agentless()
+            && let Some(other) = recipient.and_then(|number| self.identical_task(rows, case, &task, number))
+        {
+            return Ok(ActionResult::Done(other.to_string()));
+        }
         let added = self.add_task(rows, &case.tenant, task).map_err(|error| error.to_string())?;
         Ok(ActionResult::Done(added.id.to_string()))
+    }
+
+    /// Another case's task that the recipient could not tell from this one, if it is pending or ran within a day.
+    fn identical_task(&self, rows: &dyn Rows, case: &Case, request: &NewTask, number: E164) -> Option<TaskId> {
+        let is_recent =
+            |task: &Task| task.is_attempted() && self.state.meta.now.since(task.changed_at) < limits::DAY_MS;
+        let identical = tasks_of_person(rows, &case.tenant, number, None).into_iter().find(|task| {
+            task.case.is_some_and(|other| other != case.id)
+                && (&task.campaign, &task.reason, &task.data) == (&request.campaign, &request.reason, &request.data)
+                && (task.state.is_open() && !task.is_last || is_recent(task))
+        });
+        identical.map(|task| task.id)
     }
 }

@@ -109,6 +109,13 @@ impl Engine {
                 let AddedTask { id, is_new } = self.add_task(rows, tenant, request)?;
                 return Ok(Reply::Task(TaskReply::Created { task: id, is_new }));
             }
+            TaskChange::AddUnlessFinished(request) => {
+                let AddedTask { id, is_new } = self.add_task_unless_finished(rows, tenant, request)?;
+                return Ok(Reply::Task(TaskReply::Created { task: id, is_new }));
+            }
+            TaskChange::UndoLeadImport { campaign, import } => {
+                self.undo_lead_import(&(tenant.clone(), campaign), import)?;
+            }
             TaskChange::List(batch) => return self.add_task_batch(rows, tenant, batch),
             TaskChange::Import(batch) => {
                 let imported = self.import_leads(rows, tenant, batch)?;

@@ -19,6 +19,7 @@ use strowger_model::crm::{
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, ClientName, CrmSyncName, CustomerId, TenantId};
 use strowger_model::limits;
+use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;
@@ -54,10 +55,20 @@ impl Engine {
         }
         let number = arrived.from.e164.or(arrived.called);
         let aliases = arrived.external_numbers.iter().take(limits::EXTERNAL_ALIASES).copied();
-        let mut numbers = number.into_iter().chain(aliases.filter(|_| number.is_none()));
-        let client = self.client_of_arrival(arrived);
+        let numbers = number.into_iter().chain(aliases.filter(|_| number.is_none()));
+        self.match_numbers(rows, &arrived.tenant, self.client_of_arrival(arrived), numbers)
+    }
+
+    /// Matches the first of these numbers that a customer of the client, or a shared customer, has.
+    pub(crate) fn match_numbers(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        mut numbers: impl Iterator<Item = E164>,
+    ) -> Option<CustomerMatch> {
         let mut matches = numbers.find_map(|number| {
-            let mut matches = customers_by_number(rows, &arrived.tenant, number);
+            let mut matches = customers_by_number(rows, tenant, number);
             matches.retain(|customer| customer.is_visible_to(client));
             (!matches.is_empty()).then_some(matches)
         })?;
@@ -69,7 +80,7 @@ impl Engine {
         let mut matches = matches.into_iter();
         let customer = matches.next()?;
         let others = matches.map(|other| other.profile.id).collect();
-        let priority = self.case_priority(rows, &arrived.tenant, &customer.profile.id);
+        let priority = self.case_priority(rows, tenant, &customer.profile.id);
         Some(CustomerMatch { customer, others, priority })
     }
 

@@ -92,6 +92,8 @@ impl Engine {
             refunds: Default::default(),
             disputed: None,
             lead: Default::default(),
+            contact_outcome: None,
+            import: None,
         };
         let call_tasks = task.attempts.iter().map(|attempt| (attempt.call, call_task(&task, attempt))).collect();
         self.write_task(rows, None, task);
@@ -111,5 +113,6 @@ fn call_task(task: &Task, attempt: &Attempt) -> CallTask {
         day: 0,
         queue: None,
         time_zones: Vec::new(),
+        caller_id: None,
     }
 }

@@ -276,6 +276,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         former_queues: [].into(),
         campaign_call: None,
         is_undialled_outbound: false,
+        sales: None,
         is_withheld: false,
         committed_at: None,
     }

@@ -117,6 +117,7 @@ impl Engine {
             {
                 outcome.credited_to = cdr.attribution().agents().last().cloned();
             }
+            let is_outcome = matches!(entry, SummaryEntry::Outcome(_));
             let result = |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
             let counted_state = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes(), cdr.is_marked_machine());
             let mut new_cdrs = self.state.batch.cdrs.iter_mut();
@@ -149,6 +150,9 @@ impl Engine {
                 self.update_interaction(rows, &updated_cdr);
                 self.on_contact_written(&updated_cdr, answer);
                 self.apply_task_outcome(rows, &updated_cdr);
+                if is_outcome {
+                    self.apply_call_outcomes(rows, &updated_cdr);
+                }
                 self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(id));
             }
         }

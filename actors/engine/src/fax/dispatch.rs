@@ -260,6 +260,7 @@ fn dial_target(message: &Message) -> DialTarget<'_> {
     DialTarget {
         to: value(header::DIAL),
         trunk: None,
+        list: None,
         refunds: Refunds {
             first: first.filter(|id| *id > 0).map(CallId),
             count: next(),

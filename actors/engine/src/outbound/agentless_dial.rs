@@ -27,15 +27,18 @@ impl Engine {
     ) -> Option<CallId> {
         let site = self.site(&task.tenant).cloned()?;
         let spec = site.campaign(&task.campaign)?;
-        let from = Caller { number: calling_number(&site, spec), ..Caller::default() };
+        let pooled = self.select_caller_id((&site, spec), number).map(|caller_id| caller_id.to_string());
+        let from = Caller { number: pooled.unwrap_or_else(|| calling_number(&site, spec)), ..Caller::default() };
         let fields = endpoints(from.number.as_str(), to.as_str());
         let arrived = CallArrived {
             called: Some(number),
             ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)
         };
         let client = site.client_of_campaign(spec);
-        let mut candidates = customers_by_number(rows, &task.tenant, number).into_iter();
-        let matched = candidates.find(|customer| task.customer.is_none() && customer.is_visible_to(client));
+        // From feature level 4, `begin_task_attempt` matches the customer.
+        let candidates =
+            (!self.has_level(4) && task.customer.is_none()).then(|| customers_by_number(rows, &task.tenant, number));
+        let matched = candidates.into_iter().flatten().find(|customer| customer.is_visible_to(client));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.state.meta.now.plus(spec.dialer.ring_ms));
         call.stage = Stage::from(Outdial { until });

@@ -7,8 +7,9 @@ use strowger_model::crm::DataSubject;
 use strowger_model::ids::{TaskId, TenantId};
 use strowger_model::limits::{self, ATTEMPT_WINDOW_MS, DAY_MS};
 use strowger_model::outbound::attempt_log::{AttemptLogRow, LoggedAttempt, person_keys};
+use strowger_model::outbound::person::Person;
 use strowger_model::outbound::task::{Task, tasks_of_person};
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::{Rows, RowsRead, Table};
 use strowger_model::site::{CampaignSpec, Site, local_ms};
 use strowger_model::time::TimeMs;
 
@@ -52,11 +53,14 @@ impl PersonHistory {
 impl Engine {
     /// Builds a person's contact history from the attempt log and their tasks. The tasks are needed for attempts made
     /// before feature level 3.
-    pub(crate) fn person_history(&self, rows: &dyn Rows, task: &Task) -> PersonHistory {
-        let (now, mut customer) = (self.state.meta.now, task.customer.as_ref());
-        let tasks: BTreeMap<TaskId, Task> = task
-            .known_numbers()
-            .into_iter()
+    pub(crate) fn person_history(&self, rows: &dyn RowsRead, task: &Task, person: Option<&Person>) -> PersonHistory {
+        let numbers = person.map_or_else(|| task.known_numbers(), |person| person.numbers.iter().copied().collect());
+        let owner = task.customer.as_ref().or_else(|| person?.customer.as_ref());
+        let (now, mut customer) = (self.state.meta.now, owner);
+        // The caps protect the callee, so unlike `Person` they count the calls of all clients.
+        let tasks: BTreeMap<TaskId, Task> = numbers
+            .iter()
+            .copied()
             .flat_map(|number| tasks_of_person(rows, &task.tenant, number, customer.take()))
             .map(|task| (task.id, task))
             .collect();
@@ -64,7 +68,7 @@ impl Engine {
         let messages = tasks.values().filter_map(|task| Some((task.response.message.as_ref()?.at, task.id.0)));
         let logged = [now.before(ATTEMPT_WINDOW_MS), now]
             .into_iter()
-            .flat_map(|at| task.attempt_log_keys(at))
+            .flat_map(|at| person_keys(&task.tenant, at, numbers.iter().copied(), owner))
             .flat_map(|key| AttemptLogRow::read(rows, &key).attempts);
         let recent = calls.clone().filter(|call| now.since(call.at) < limits::RESERVED_REDIAL_MS);
         PersonHistory {

@@ -13,6 +13,7 @@ use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::restore_hold::HeldWork;
 use strowger_model::outbound::campaign::{CampaignRow, ListScan};
+use strowger_model::outbound::lead::Lead;
 use strowger_model::outbound::task::{
     NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index, tasks_of_person,
 };
@@ -31,6 +32,13 @@ pub(crate) struct PlannedTask {
     pub(super) consent: String,
 }
 
+impl PlannedTask {
+    /// Its time and agent, as a follow-up call.
+    pub(crate) fn agreed_callback(&self) -> (TimeMs, Option<AgentId>) {
+        (self.due, self.request.agent.clone())
+    }
+}
+
 pub(crate) struct AddedTask {
     pub(crate) id: TaskId,
     pub(crate) is_new: bool,
@@ -46,6 +54,22 @@ impl Engine {
         request: NewTask,
     ) -> Result<AddedTask, Rejection> {
         let planned = self.plan_task(rows, tenant, request)?;
+        Ok(self.add_planned_task(rows, tenant, planned))
+    }
+
+    /// Like [`Self::add_task`], but does not contact a person again whose lead is finished.
+    pub(crate) fn add_task_unless_finished(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        request: NewTask,
+    ) -> Result<AddedTask, Rejection> {
+        let planned = self.plan_task(rows, tenant, request)?;
+        if let Some(lead) = finished_lead(rows, tenant, &planned) {
+            return Err(Rejection::Conflict(format!(
+                "this person's lead {lead} is finished; set `recycle` to call them again"
+            )));
+        }
         Ok(self.add_planned_task(rows, tenant, planned))
     }
 
@@ -83,7 +107,14 @@ impl Engine {
             return Err(Rejection::Conflict("the recipient has unsubscribed".to_owned()));
         }
         let number = resolve_task_number(rows, tenant, &request, address)?;
-        if is_do_not_call(rows, site, &request.campaign, number) {
+        let client = site.client_of_campaign(spec);
+        let customer =
+            request.customer.as_ref().filter(|_| self.has_level(4)).and_then(|id| read_customer(rows, tenant, id));
+        if let Some(customer) = customer.as_ref().filter(|customer| !customer.is_visible_to(client)) {
+            return Err(Rejection::Conflict(format!("customer {} belongs to another client", customer.profile.id)));
+        }
+        let mut numbers = customer.into_iter().flat_map(|customer| customer.profile.numbers).chain([number]);
+        if numbers.any(|number| is_do_not_call(rows, site, &request.campaign, number)) {
             let reason = format!("{number} does not want to be called for campaigns");
             return Err(Rejection::Conflict(reason));
         }
@@ -154,6 +185,8 @@ impl Engine {
             refunds: Default::default(),
             disputed: None,
             lead: Default::default(),
+            contact_outcome: None,
+            import: None,
         }
     }
 
@@ -243,7 +276,10 @@ impl Engine {
                     continue;
                 }
             };
-            if batch.skip_reached && is_already_reached(rows, tenant, &planned) {
+            let is_listed_once = by_rule && spec.repeat_ms.is_none() && self.has_level(4);
+            if batch.skip_reached && is_already_reached(rows, tenant, &planned)
+                || is_listed_once && finished_lead(rows, tenant, &planned).is_some()
+            {
                 reached += 1;
             } else if self.upsert_task(rows, tenant, planned).is_new {
                 created += 1;
@@ -326,6 +362,7 @@ impl Engine {
         let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         if before.state == TaskState::DoNotCall
             || self.site(tenant).is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
+            || self.site(tenant).is_some_and(|site| self.dnc_entry_of(rows, site, &before).is_some())
         {
             let reason = format!("{} does not want to be called again", before.number);
             return Err(Rejection::Conflict(reason));
@@ -382,6 +419,7 @@ impl Engine {
             spec.content.score_task(before, &mut task);
         }
         self.assign_partition(before, &mut task);
+        self.journal_task(rows, before, &mut task);
         self.store_task(rows, before, &task);
         // Must follow `store_task`, because a lead partition finds its next head through the index.
         self.recount_lead(rows, before, Some(&task));
@@ -460,7 +498,7 @@ impl Engine {
             ("call", Value::from(call.map(|call| call.to_string()))),
             ("customer", task.customer.as_ref().map(ToString::to_string).into()),
             ("case", task.case.map(|case| case.to_string()).into()),
-            ("outcome", task.outcome().map(str::to_owned).into()),
+            ("outcome", task.final_outcome().map(str::to_owned).into()),
         ];
         let mut fields = self.with_campaign(&task.tenant, &task.campaign, fields);
         if self.has_level(3) {
@@ -541,6 +579,19 @@ fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask)
         task.campaign == request.campaign && task.data.has_same_purpose(&request.data) && task.has_made_contact()
     });
     has_contact && find_open_task(rows, tenant, request, *number).is_none()
+}
+
+/// The person's finished lead or converted task in the campaign, unless they also have an open one.
+fn finished_lead(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask) -> Option<TaskId> {
+    let PlannedTask { request, number, .. } = planned;
+    let finished = tasks_of_person(rows, tenant, *number, request.customer.as_ref()).into_iter().find(|task| {
+        task.campaign == request.campaign
+            && task.data.has_same_purpose(&request.data)
+            && task.state == TaskState::Done
+            && task.is_finished()
+            && (task.is_converted() || task.lead != Lead::default())
+    });
+    finished.filter(|_| find_open_task(rows, tenant, request, *number).is_none()).map(|task| task.id)
 }
 
 /// The open task of a customer or number in the request's campaign. Each case has its own task, so that its promised

@@ -12,7 +12,7 @@ use strowger_model::call::Caller;
 use strowger_model::command::{Dial, Rejection, Reply, TaskReply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TenantKey};
+use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, Extension, TenantKey};
 use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
@@ -24,9 +24,9 @@ use strowger_model::site::{DiallingMode, Site};
 use strowger_state::outbound::dialer::TaskAssignee;
 
 use crate::Engine;
-use crate::breaker::admission::DialTarget;
 use crate::crm::customers::set_call_customer;
 use crate::outbound::eligibility::{ContactMethod, EligibleTask};
+use crate::pbx::click_to_dial::DialPurpose;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskRequest {
@@ -63,7 +63,8 @@ impl Engine {
         let auto_answer = auto_answer && !agent.signed_in_by_supervisor && request != TaskRequest::RingingPreview;
         let EligibleTask { task, number, to, .. } = self.find_task(rows, &assignee, campaign, is_auto_dialled)?;
         let params = Dial { called: Some(number), auto_answer, ..Dial::new(assignee.station.1.clone(), to) };
-        let (call, _) = self.begin_dial(rows, key.0.clone(), params, self.campaign_source_address())?;
+        let purpose = if self.has_level(4) { DialPurpose::Campaign } else { DialPurpose::Manual };
+        let (call, _) = self.begin_dial(rows, key.0.clone(), params, self.campaign_source_address(), purpose)?;
         self.end_wrap_up(key)?;
         // From here on nothing can fail, so a rejected request never spends an attempt.
         let id = task.id;
@@ -239,6 +240,11 @@ impl Engine {
         let customer = customer.and_then(|id| read_customer(rows, &task.tenant, id));
         let spec = site.campaign(&task.campaign);
         let client = spec.and_then(|spec| site.client_of_campaign(spec));
+        let customer = customer.filter(|customer| !self.has_level(4) || customer.is_visible_to(client));
+        if customer.is_none() && self.has_level(4) {
+            self.match_callee(rows, &site, (id, number), client);
+        }
+        let caller_id = self.take_caller_id(&site, &key, number);
         let queue = site.queue_of_campaign(&task.campaign).filter(|_| self.has_level(3));
         let current_customer = self.state.calls.get(&id).and_then(|call| call.customer.clone());
         if customer.is_some() && current_customer != task.customer {
@@ -261,16 +267,37 @@ impl Engine {
                 predictive_status: None,
                 day: 0,
                 queue: queue.cloned(),
+                caller_id,
             });
         }
         let to = self.state.calls.get(&id).map(|call| call.to.clone()).unwrap_or_default();
-        let target = DialTarget { to: &to, trunk: spec.and_then(|spec| spec.trunk.as_ref()), refunds: task.refunds };
-        self.begin_auto_dial(id, task.id.0, target);
+        self.begin_auto_dial(id, task.id.0, self.dial_target(&to, spec, &task));
         self.campaign_row_mut(&key).hold = None;
         if spec.is_some_and(|spec| spec.dialling_mode == DiallingMode::Predictive) {
             self.count_dial(&key, id, today);
         }
         self.write_task(rows, Some(&before), task);
+    }
+
+    /// Links a campaign call to the customer at the dialled number, among those of the campaign's client.
+    fn match_callee(
+        &mut self,
+        rows: &dyn Rows,
+        site: &Site,
+        (id, number): (CallId, E164),
+        client: Option<&ClientName>,
+    ) -> Option<()> {
+        let call = self.state.calls.get(&id)?;
+        let client = client.or_else(|| site.extensions.get(call.from.extension.as_ref()?)?.client.as_ref());
+        let Some(matched) = self.match_numbers(rows, &site.tenant, client, [number].into_iter()) else {
+            // The next-task feature code is matched by the agent's own numbers.
+            self.state.calls.get_mut(&id)?.customer = None;
+            return None;
+        };
+        let mut call = call.clone();
+        self.attach_matched_customer(&mut call, site, matched);
+        *self.state.calls.get_mut(&id)? = call;
+        Some(())
     }
 
     /// Starts the campaign's ring timeout on a call with a reserved agent. Other campaign calls keep that timeout in

@@ -1,20 +1,23 @@
-//! The single eligibility check before any campaign contact: do-not-call, attempts, calling hours, routes and spending
-//! limits.
+//! The contact gate: the single check before any campaign call or message. It covers do-not-call, attempts, other
+//! contacts with the person, calling hours, routes and spending limits.
 
+use strowger_model::acd::agent::AgentActivity;
 use strowger_model::breaker::CallProvider;
 use strowger_model::breaker::dial::{DialHold, HoldCause};
 use strowger_model::call::Caller;
 use strowger_model::command::Rejection;
 use strowger_model::crm::customer::read_customer;
-use strowger_model::ids::{CampaignName, Extension, TenantKey, TrunkName};
+use strowger_model::ids::{CampaignName, CustomerId, Extension, TenantKey, TrunkName};
 use strowger_model::limits;
-use strowger_model::number::E164;
+use strowger_model::number::{DIGITS_MIN, E164};
+use strowger_model::outbound::person::Person;
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use strowger_model::pbx::dial_plan::{Destination, outbound_route};
-use strowger_model::ports::Rows;
+use strowger_model::ports::{Rows, RowsRead};
 use strowger_model::security::spending::Limit;
 use strowger_model::site::{CampaignSpec, DiallingMode, Site};
 use strowger_model::time::TimeMs;
+use strowger_state::outbound::CALLER_IDS_CAPPED;
 
 use crate::Engine;
 use crate::breaker::admission::DialTarget;
@@ -44,7 +47,7 @@ pub(crate) struct EligibleTask {
     pub(crate) needs_agent: bool,
 }
 
-enum Verdict {
+pub(super) enum Verdict {
     /// Dial this string.
     Call(String),
     /// Defer the task until this time, with a reason.
@@ -97,16 +100,8 @@ impl Engine {
             return Ok(None);
         }
         let mut task = before.clone();
-        let customer = task.customer.as_ref().filter(|_| task.is_main_number);
-        let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
-        let main_number = customer.and_then(|customer| customer.profile.numbers.first().copied());
-        task.number = main_number.unwrap_or(task.number);
-        let history = self.person_history(rows, &task);
         // Checked at dial time, because an opt-out or a site change may have come after the task was created.
-        let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
-            Some((state, reason)) => (task.number, Verdict::Close(state, reason)),
-            None => self.choose_number((site, spec), (&task, &history), method),
-        };
+        let (number, verdict, history) = self.decide(rows, (site, spec), &mut task, method);
         match verdict {
             Verdict::Call(to) => {
                 if task != before {
@@ -152,15 +147,91 @@ impl Engine {
         Ok(None)
     }
 
+    /// Decides whether and at which number to contact a task's person. Updates a number that follows the customer's.
+    pub(super) fn decide(
+        &self,
+        rows: &dyn RowsRead,
+        (site, spec): (&Site, &CampaignSpec),
+        task: &mut Task,
+        method: ContactMethod<'_>,
+    ) -> (E164, Verdict, PersonHistory) {
+        let customer = task.customer.as_ref().filter(|_| task.is_main_number);
+        let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+        let main_number = customer.and_then(|customer| customer.profile.numbers.first().copied());
+        task.number = main_number.unwrap_or(task.number);
+        let person = self.has_level(4).then(|| Person::of_task(rows, site, task));
+        let history = self.person_history(rows, task, person.as_ref());
+        let exclusion = self.exclusion(rows, (site, spec), task, person.as_ref());
+        let pause = || self.short_deferral(site, task, person.as_ref()?, method);
+        let (number, verdict) = match exclusion.map(|(state, reason)| Verdict::Close(state, reason)).or_else(pause) {
+            Some(verdict) => (task.number, verdict),
+            None => self.choose_number((site, spec), (task, &history), method),
+        };
+        (number, verdict, history)
+    }
+
+    /// Defers a task for a short while, because something that may close it is under way.
+    fn short_deferral(&self, site: &Site, task: &Task, person: &Person, method: ContactMethod<'_>) -> Option<Verdict> {
+        let (now, row) =
+            (self.state.meta.now, self.state.campaigns.get(&(task.tenant.clone(), task.campaign.clone()))?);
+        let soon = now.plus(limits::CAMPAIGN_RECHECK_MS);
+        if row.undoing().is_some_and(|import| task.import == Some(import.id)) {
+            return Some(Verdict::Defer(soon, "its import is being undone"));
+        }
+        if matches!(method, ContactMethod::Text) {
+            return None;
+        }
+        if self.is_in_contact(site, task, person, method) {
+            return Some(Verdict::Defer(soon, "the person is in another call, or its outcome is pending"));
+        }
+        let accounts =
+            person.tasks.iter().filter(|other| other.campaign == task.campaign && task.is_other_account(other, 4));
+        let last_call = accounts.filter_map(|other| other.attempts.last()).map(|attempt| attempt.at).max()?;
+        (last_call <= now && now.since(last_call) < limits::TASK_RETRY_MS).then(|| {
+            Verdict::Defer(last_call.plus(limits::TASK_RETRY_MS), "the number was just called for another account")
+        })
+    }
+
+    /// True while the person is in a call that no campaign placed, or an agent has yet to choose a call's outcome.
+    fn is_in_contact(&self, site: &Site, task: &Task, person: &Person, method: ContactMethod<'_>) -> bool {
+        // Comparing the last digits spares normalising the number of every live call. A false match only delays the task.
+        let numbers: Vec<String> = person.numbers.iter().map(|number| number.to_string()).collect();
+        let is_person = |text: &str, customer: Option<&CustomerId>| {
+            customer.is_some() && customer == person.customer.as_ref()
+                || numbers.iter().any(|number| text.ends_with(&number[number.len() - DIGITS_MIN..]))
+        };
+        let mut calls = self.state.calls.values().filter(|call| call.task.is_none() && !call.is_cdr_written);
+        let is_talking = calls.any(|call| {
+            let remote = if call.from.extension.is_some() { &call.to } else { &call.from.number };
+            call.from.is_authenticated() && is_person(remote, call.customer.as_ref())
+        });
+        let requester = match method {
+            ContactMethod::Requested(station) => Some(&station.1),
+            ContactMethod::Agent(_) | ContactMethod::Call | ContactMethod::Text => None,
+        };
+        let wrapping_up = self.state.agents.values().filter(|agent| {
+            matches!(agent.activity, AgentActivity::WrapUp(_))
+                && (requester.is_none() || agent.extension.as_ref() != requester)
+        });
+        is_talking
+            || !site.desktop.outcomes.is_empty()
+                && wrapping_up.filter_map(|agent| agent.desktop.last.as_ref()).any(|last| {
+                    last.outcome.is_none()
+                        && last.task.as_ref().is_none_or(|own| own.id != task.id)
+                        && is_person(&last.number, last.customer.as_ref())
+                })
+    }
+
     /// The reason to close a task instead of dialling it, if any.
     fn exclusion(
         &self,
-        rows: &dyn Rows,
+        rows: &dyn RowsRead,
         (site, spec): (&Site, &CampaignSpec),
         task: &Task,
+        person: Option<&Person>,
     ) -> Option<(TaskState, &'static str)> {
-        let is_blocked = |number| is_do_not_call(rows, site, &task.campaign, number);
-        if task.known_numbers().into_iter().any(is_blocked) {
+        let numbers = person.map_or_else(|| task.known_numbers(), |person| person.numbers.iter().copied().collect());
+        if numbers.into_iter().any(|number| is_do_not_call(rows, site, &task.campaign, number)) {
             return Some((TaskState::DoNotCall, "the number is among the opt-outs"));
         }
         if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
@@ -204,11 +275,19 @@ impl Engine {
         let (Verdict::Call(to), false) = (&verdict, matches!(method, ContactMethod::Text)) else {
             return verdict;
         };
-        let target = DialTarget { to, trunk: spec.trunk.as_ref(), refunds: task.refunds };
+        if !spec.caller_ids.numbers.is_empty() && self.select_caller_id((site, spec), number).is_none() {
+            return Verdict::Stop(Rejection::Conflict(CALLER_IDS_CAPPED.to_owned()));
+        }
+        let target = self.dial_target(to, Some(spec), task);
         self.bot_hold(site, &spec.content)
             .or_else(|| self.dial_hold(site, target))
             .filter(|hold| hold.cause != HoldCause::Paced || !matches!(method, ContactMethod::Requested(_)))
             .map_or(verdict, Verdict::Held)
+    }
+
+    pub(super) fn dial_target<'a>(&self, to: &'a str, spec: Option<&'a CampaignSpec>, task: &Task) -> DialTarget<'a> {
+        let list = task.lead.list.filter(|_| self.has_level(4));
+        DialTarget { to, trunk: spec.and_then(|spec| spec.trunk.as_ref()), refunds: task.refunds, list }
     }
 
     /// Resolves the dial string for a task's number, and checks routes and limits.

@@ -1,14 +1,17 @@
 //! Imports leads into a list. Each row is compared with all tasks of the campaign, whichever list they are on.
 //!
-//! Invariants: a person gets no second open lead; a finished lead is reopened only with `recycle`; a DNC mark or a
-//! finished status closes the person's open lead; a row never changes the name or numbers on another list.
+//! Invariants: a person gets no second open lead, except for another account; a finished lead is reopened only with
+//! `recycle`, or by a corrected number if it was never reached; a DNC mark or a finished status closes the person's open
+//! lead; a row never changes the name or columns on another list.
 
 use strowger_model::command::{LeadAction, LeadBatch, LeadsImported, NewLead, Rejection};
+use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::ids::{ListId, TaskId, TenantId};
 use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_model::outbound::lead::{Lead, LeadClosure, is_heading};
 use strowger_model::outbound::lead_id::IdMatch;
 use strowger_model::outbound::list::DEFAULT_LIST;
@@ -25,6 +28,8 @@ const AMBIGUOUS: &str = "a finished lead has this ID with another number, and ma
     give the row another ID or none";
 const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and name; add the number";
 const SHARED_ID: &str = "no valid phone number, and several leads have this ID; add the number or the full name";
+const TOO_MANY_LISTS: &str =
+    "the lead is on 64 lists already; remove old lists, or load each day's file into the same list";
 
 enum RowResult {
     Added(TaskId),
@@ -39,6 +44,7 @@ enum RowResult {
 struct RowFlags {
     is_updated: bool,
     is_ambiguous: bool,
+    shares_number: bool,
 }
 
 impl Engine {
@@ -53,14 +59,20 @@ impl Engine {
         if batch.leads.len() > limits::TASKS_PER_COMMAND {
             return Err(Rejection::Unreadable);
         }
-        let list = Some(self.upsert_list(tenant, &batch).map_err(Rejection::List)?);
+        self.check_not_undoing(&(tenant.clone(), batch.campaign.clone()))?;
+        let list = self.upsert_list(tenant, &batch).map_err(Rejection::List)?;
+        self.begin_journal(tenant, &batch, list);
+        let list = Some(list);
         let mut report = LeadsImported::default();
         for (index, mut new) in (0u64..).zip(std::mem::take(&mut batch.leads)) {
             new.task.campaign = batch.campaign.clone();
             new.lead.list = list;
             let mut flags = RowFlags::default();
             match self.import_lead(rows, &site, &batch, new, &mut flags) {
-                Ok(RowResult::Added(id)) => (report.created, report.task) = (report.created + 1, Some(id)),
+                Ok(RowResult::Added(id)) => {
+                    (report.created, report.task) = (report.created + 1, Some(id));
+                    report.shared += u64::from(flags.shares_number);
+                }
                 Ok(RowResult::Open(id, current_list)) => {
                     (report.known, report.task) = (report.known + 1, Some(id));
                     report.elsewhere += u64::from(current_list != list);
@@ -74,6 +86,7 @@ impl Engine {
             report.updated += u64::from(flags.is_updated);
             report.ambiguous.extend(flags.is_ambiguous.then_some(index));
         }
+        self.end_journal(rows, tenant);
         if report.created > 0 {
             let fields = [
                 ("made", Value::from(report.created)),
@@ -103,7 +116,12 @@ impl Engine {
             return Ok(RowResult::Rejected(reason));
         }
         let extra_numbers = new.lead.alternates.iter().chain(&new.lead.other_numbers);
-        let mut recipients = request.number.into_iter().chain(address).chain(extra_numbers.copied());
+        let customer =
+            request.customer.as_ref().filter(|_| self.has_level(4)).and_then(|id| read_customer(rows, tenant, id));
+        let customer_numbers = customer.into_iter().flat_map(|customer| customer.profile.numbers);
+        let mut recipients =
+            request.number.into_iter().chain(address).chain(extra_numbers.copied()).chain(customer_numbers);
+        let level = self.state.meta.feature_level;
         let is_dialable =
             action == LeadAction::Dial && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
         let planned = if is_dialable {
@@ -121,8 +139,12 @@ impl Engine {
         // Taken before shared numbers are dropped, since a DNC mark covers every number in the row.
         let row_numbers = task.known_numbers();
         let (mut matches, mut others): (Vec<Task>, Vec<Task>) =
-            task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other));
-        drop_shared_numbers(&mut task, &others);
+            task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other, level));
+        let is_household =
+            |other: &Task| task.is_other_account(other, level) && other.known_numbers().contains(&task.number);
+        let strangers: Vec<Task> = others.iter().filter(|other| !is_household(other)).cloned().collect();
+        flags.shares_number = strangers.len() < others.len();
+        drop_shared_numbers(&mut task, &strangers);
         let is_identified = matches.iter().any(|other| task.has_same_id(other));
         others.retain(|other| {
             !is_identified
@@ -132,7 +154,8 @@ impl Engine {
         for other in matches.iter_mut().chain(&mut others) {
             self.renew_suppression(rows, other);
         }
-        flags.is_ambiguous = action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
+        flags.is_ambiguous =
+            (action != LeadAction::Dial || level >= 4) && others.iter().any(|other| other.state.is_open());
         let blocks_import = |other: &Task| other.state == TaskState::DoNotCall || stays_closed(other, batch.recycle);
         if is_dialable && matches.is_empty() && others.iter().any(blocks_import) {
             return Ok(RowResult::Rejected(AMBIGUOUS));
@@ -144,6 +167,9 @@ impl Engine {
             LeadAction::Dial => {}
             LeadAction::Finish => {
                 self.add_finished_lead(rows, task, &matches);
+                for other in &matches {
+                    self.confirm_status(rows, other);
+                }
                 return Ok(RowResult::Finished);
             }
             LeadAction::DoNotCall | LeadAction::Suppress => {
@@ -162,6 +188,9 @@ impl Engine {
         }
         for other in &matches {
             self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
+            if action != LeadAction::Dial {
+                self.confirm_status(rows, other);
+            }
         }
         // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
         let should_store = action == LeadAction::DoNotCall || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
@@ -230,10 +259,29 @@ impl Engine {
         if matches.iter().any(is_blocked) {
             return RowResult::DoNotCall;
         }
+        if self.has_level(4)
+            && let [stored] = &mut matches[..]
+            && is_exhausted(stored)
+            && task.has_same_id(stored)
+            && task.numbers().iter().any(|number| !stored.known_numbers().contains(number))
+        {
+            // A lead whose list is gone has lost its row, so the corrected one replaces it.
+            if stored.lead.list.is_none() {
+                return RowResult::Added(self.insert_task(rows, task));
+            }
+            let before = stored.clone();
+            stored.reschedule(task.due);
+            self.write_task(rows, Some(&before), stored.clone());
+            *stored = read_task(rows, &site.tenant, before.id).unwrap_or(before);
+        }
         // An appointment gets one reminder, however often it is imported.
         let is_open = |other: &&Task| other.state.is_open() || other.data.appointment.is_some() && !other.is_last;
         let open = matches.iter().filter(is_open);
         if let Some(open) = open.min_by_key(|other| !task.has_same_id(other)) {
+            let is_full = open.lists().count() >= limits::LISTS_PER_LEAD;
+            if is_full && open.lists().all(|list| Some(list) != task.lead.list) {
+                return RowResult::Rejected(TOO_MANY_LISTS);
+            }
             flags.is_updated = self.update_lead(rows, open, &task, &matches);
             return RowResult::Open(open.id, open.lead.list);
         }
@@ -252,13 +300,30 @@ impl Engine {
         }
         let mut task = before.clone();
         if task.lead.list.is_some() {
-            add_membership(&mut task, row, matches);
+            add_membership(&mut task, row, matches, self.has_level(4));
             task = task.on_list(row.lead.list);
         }
         let stored = task.to_membership();
         let has_same_id = task.lead.list == row.lead.list && row.has_same_id(before);
-        if has_same_id {
+        let is_new_number = |number: &E164| !before.numbers().contains(number) && !before.is_invalid(*number);
+        let is_correction = self.has_level(4)
+            && before.state.is_open()
+            && row.has_same_id(before)
+            && row.numbers().iter().any(is_new_number);
+        // An outdated file must not replace a corrected number with one that is known to be invalid.
+        let is_outdated = self.has_level(4)
+            && before.has_valid_number()
+            && row.numbers().iter().all(|number| before.is_invalid(*number));
+        if is_outdated {
+            (task.number, task.lead.alternates) = (before.number, before.lead.alternates.clone());
+        } else if has_same_id || is_correction {
             correct_numbers(&mut task, row, matches);
+        }
+        if is_correction {
+            let numbers = task.numbers();
+            task.lead.memberships.iter_mut().for_each(|membership| membership.numbers.clone_from(&numbers));
+            task.remember_numbers(before.known_numbers());
+            task.tries = u32::from(task.is_in_progress());
         }
         let is_promoted = row.lead.is_priority && task.is_waiting();
         if is_promoted {
@@ -276,10 +341,11 @@ impl Engine {
                 task.data.values.extend(row.data.values.clone());
             }
         }
-        let is_updated = task.to_membership() != stored;
+        let is_updated =
+            !is_outdated && task.to_membership() != stored || is_correction && task.numbers() != before.numbers();
         if !is_promoted && task.lead.list != before.lead.list {
             task = task.on_list(before.lead.list);
-            task.is_main_number = before.is_main_number;
+            task.is_main_number = before.is_main_number && !is_correction;
         }
         if task != *before {
             self.write_task(rows, Some(before), task);
@@ -401,6 +467,18 @@ fn stays_closed(task: &Task, recycle: bool) -> bool {
     task.is_finished() && (!recycle || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
 }
 
+/// True for a lead that ended only because its numbers reached nobody.
+fn is_exhausted(task: &Task) -> bool {
+    // Deleting a list marks all its leads as final.
+    let was_cancelled = task.is_last && (task.lead.list.is_some() || task.has_valid_number());
+    task.state == TaskState::Done
+        && (1..limits::TASK_ATTEMPTS).contains(&task.attempts.len())
+        && !task.has_made_contact()
+        && task.outcome().is_none_or(|outcome| outcome == MACHINE_OUTCOME)
+        && task.lead.closed.is_none()
+        && !was_cancelled
+}
+
 /// The lead that a row without a number refers to, among those with its ID.
 fn identify_lead<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
     let best = found.iter().map(|task| row.id_match(&task.lead)).max().filter(|best| *best != IdMatch::Different);
@@ -409,9 +487,9 @@ fn identify_lead<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static
     candidates.all(|task| first.has_same_id(task)).then_some(first).ok_or(SHARED_ID)
 }
 
-/// Adds an open lead to the imported row's list as well, omitting numbers that belong to other leads. If the lead is at
-/// its limit of lists, it is removed from the oldest.
-fn add_membership(task: &mut Task, row: &Task, matches: &[Task]) {
+/// Adds an open lead to the imported row's list as well, omitting numbers that belong to other leads. Unless it
+/// `keeps_lists`, a lead at its limit of lists is removed from the oldest.
+fn add_membership(task: &mut Task, row: &Task, matches: &[Task], keeps_lists: bool) {
     let is_member = task.lead.list == row.lead.list
         || task.lead.memberships.iter().any(|membership| Some(membership.list) == row.lead.list);
     if is_member || !task.state.is_open() {
@@ -425,7 +503,7 @@ fn add_membership(task: &mut Task, row: &Task, matches: &[Task]) {
     added.numbers.retain(|number| known.contains(number) || !taken.contains(number));
     let lead = &mut task.lead;
     lead.memberships.sort_by_key(|membership| membership.list);
-    if lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {
+    if !keeps_lists && lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {
         lead.memberships.remove(0);
     }
     // A known time zone restricts the calling hours on either list.

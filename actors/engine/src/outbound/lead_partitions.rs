@@ -62,7 +62,10 @@ impl Engine {
             })
             .filter(|(rank, _)| unlisted.as_ref().is_none_or(|(other, _)| rank < other))
             .collect();
-        heads.sort_unstable();
+        // A list that is held for its invalid numbers is probed only when nothing else is due.
+        let is_held = |list: &ListId| self.held_lists().any(|(held, _)| held == *list);
+        heads.retain(|(_, list)| unlisted.is_none() || !is_held(list));
+        heads.sort_unstable_by_key(|(rank, list)| (is_held(list), *rank));
         for ((.., head), list) in heads {
             let key = (tenant.clone(), campaign.clone(), list);
             let Some(task) = read_task(rows, tenant, head) else {

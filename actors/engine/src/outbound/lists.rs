@@ -3,6 +3,7 @@
 
 use strowger_model::command::{LeadBatch, ListChange, ListExpiry, ListSettings, Rejection};
 use strowger_model::deadline::Deadline;
+use strowger_model::desktop::notes::is_in_group;
 use strowger_model::ids::{ListId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
@@ -96,7 +97,7 @@ impl Engine {
         self.cancel_previews(|call| withdrawn.contains(&call.id));
     }
 
-    /// Starts the sweeps that are due, then advances the smallest list's sweep and a cap release by one step each.
+    /// Starts the sweeps that are due, then advances the smallest list's sweep, a cap release and an undo by one step each.
     pub(crate) fn sweep_lists(&mut self, rows: &mut dyn Rows) {
         if !std::mem::take(&mut self.state.batch.tasks.sweeps_lists) {
             return;
@@ -114,7 +115,11 @@ impl Engine {
             self.step_sweep(rows, &key);
         }
         let is_releasing = self.step_cap_release(rows).is_some();
-        if is_releasing || self.state.lead_lists.values().any(|list| list.sweep.is_some() || list.needs_reassign) {
+        let is_undoing = self.step_import_undo(rows).is_some();
+        if is_releasing
+            || is_undoing
+            || self.state.lead_lists.values().any(|list| list.sweep.is_some() || list.needs_reassign)
+        {
             // Align the deadline to the step interval, so that steps triggered by different commands share it.
             let step = limits::LIST_STEP_MS;
             self.state.set_deadline(TimeMs((self.state.meta.now.0 / step + 1) * step), Deadline::LeadLists);
@@ -185,14 +190,19 @@ impl Engine {
     pub(super) fn reassign_or_close_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let task = before.clone().on_list(self.preferred_list(before));
         if self.list_of(&task).is_some_and(|list| list.has_ended(self.state.meta.now)) {
-            self.write_task(rows, Some(before), withdraw_lead(before));
+            let mut task = self.withdraw_lead(before);
+            if self.keeps_callback(before) {
+                // The list no longer dials the lead, but still exports it.
+                task.lead.memberships.extend(before.to_membership());
+            }
+            self.write_task(rows, Some(before), task);
         } else if task.lead.list != before.lead.list {
             self.write_task(rows, Some(before), task);
         }
     }
 
     /// Removes a lead from one of its lists.
-    fn remove_membership(&mut self, rows: &mut dyn Rows, before: &Task, list: ListId) {
+    pub(super) fn remove_membership(&mut self, rows: &mut dyn Rows, before: &Task, list: ListId) {
         let mut task = before.clone();
         if task.lead.list == Some(list) {
             let next = self.preferred_list(before).filter(|id| *id != list);
@@ -211,8 +221,11 @@ impl Engine {
         let is_blocked = self.site(&before.tenant).is_none_or(|site| {
             let mut numbers = before.known_numbers().into_iter();
             numbers.any(|number| is_do_not_call(rows, site, &before.campaign, number))
+                || self.dnc_entry_of(rows, site, before).is_some()
         });
-        let supersedes = |other: &Task| before.is_same_lead(other) && (other.id > before.id || other.state.is_open());
+        let supersedes = |other: &Task| {
+            before.is_same_lead(other, self.state.meta.feature_level) && (other.id > before.id || other.state.is_open())
+        };
         if is_blocked
             || before.attempts.len() >= limits::TASK_ATTEMPTS
             || before.related_tasks(rows).iter().any(supersedes)
@@ -233,8 +246,11 @@ impl Engine {
 
     /// Deletes a lead. An attempted or finished one is instead stripped of its details and kept, as an audit record and
     /// to suppress a reimport.
-    fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
-        let mut task = withdraw_lead(before);
+    pub(super) fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
+        let mut task = self.withdraw_lead(before);
+        if self.keeps_callback(before) {
+            return self.write_task(rows, Some(before), task);
+        }
         if task.is_attempted() || task.is_finished() || task.case.is_some() {
             task.lead = task.lead.without_details();
             task.lead.list = None;
@@ -246,12 +262,38 @@ impl Engine {
             }
             return self.write_task(rows, Some(before), task);
         }
+        self.purge_lead(rows, before);
+    }
+
+    /// Deletes a lead as if it had never been imported.
+    pub(super) fn purge_lead(&mut self, rows: &mut dyn Rows, task: &Task) {
         self.writer(rows).delete(Table::Task, &keys::task(&task.tenant, task.id));
-        self.recount_lead(rows, Some(before), None);
+        self.recount_lead(rows, Some(task), None);
         if let Some(customer) = &task.customer {
             self.mark_customer_dirty(&task.tenant, customer);
         }
-        self.campaign_row_mut(&(task.tenant, task.campaign)).counts.remove(before);
+        self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone())).counts.remove(task);
+    }
+
+    fn keeps_callback(&self, task: &Task) -> bool {
+        self.has_level(4) && task.has_promised_callback()
+    }
+
+    /// Returns the lead as it should be stored once its list has expired or been deleted. A promised callback is
+    /// detached from the list and stays open.
+    fn withdraw_lead(&self, before: &Task) -> Task {
+        let mut task = before.clone();
+        if task.state.is_open() && task.case.is_some() || self.keeps_callback(before) {
+            task.lead.list = None;
+        } else if task.state.is_open() {
+            task.is_last = true;
+            // A lead with a call or message in progress is closed when that ends.
+            if task.is_waiting() {
+                (task.state, task.lead.closed) = (TaskState::Done, Some(LeadClosure::ListEnded));
+                "its list has expired or was deleted".clone_into(&mut task.note);
+            }
+        }
+        task
     }
 
     fn list_event(&mut self, list: &LeadList, change: &str) {
@@ -279,39 +321,19 @@ fn apply_list_settings(list: &mut LeadList, settings: ListSettings, now: TimeMs)
     before != (list.is_paused, list.priority, list.expires_at)
 }
 
-/// Returns the lead as it should be stored once its list has expired or been deleted. A callback promised for a case is
-/// detached from the list and stays open.
-fn withdraw_lead(before: &Task) -> Task {
-    let mut task = before.clone();
-    if task.state.is_open() && task.case.is_some() {
-        task.lead.list = None;
-    } else if task.state.is_open() {
-        task.is_last = true;
-        // A lead with a call or message in progress is closed when that ends.
-        if task.is_waiting() {
-            (task.state, task.lead.closed) = (TaskState::Done, Some(LeadClosure::ListEnded));
-            "its list has expired or was deleted".clone_into(&mut task.note);
-        }
-    }
-    task
-}
-
 /// Whether a recycle filter selects a lead. Leads awaiting an automatic retry are eligible, but scheduled callbacks are
 /// not. Result filters never match a converted lead.
 fn matches_recycle_filter(filter: &RecycleFilter, task: &Task) -> bool {
     let awaits_retry = task.state == TaskState::Retry && task.tries > 0 && task.agreed_callback.is_none();
     let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|selected| selected == result);
-    let has_outcome = |group: &String| {
-        let rest = task.outcome().and_then(|outcome| outcome.strip_prefix(group.as_str()));
-        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
+    let has_outcome = |group: &String| task.final_outcome().is_some_and(|outcome| is_in_group(outcome, group));
     let has_status = |status: &String| status.eq_ignore_ascii_case(&task.lead.status);
     (task.state == TaskState::Done || awaits_retry)
         && match task.lead.closed {
             Some(closure) if has_result(closure.as_str()) => true,
             // The status from the client's lead file supersedes the result of the last call.
             Some(LeadClosure::FileStatus) => filter.statuses.iter().any(has_status),
-            Some(LeadClosure::ListEnded) | None => {
+            Some(LeadClosure::ListEnded | LeadClosure::OtherContact) | None => {
                 has_result(task.lead_result()) || filter.outcomes.iter().any(has_outcome)
             }
         }

@@ -10,7 +10,7 @@ use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::outbound::personalisation::{EMAIL, NAME, address_key, is_address_key, render_template};
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
-use strowger_model::ports::Rows;
+use strowger_model::ports::{Rows, RowsRead};
 use strowger_model::security::spending::{Limit, Payer};
 use strowger_model::site::{CampaignSpec, ContentSpec, LimitSpec, Site};
 use strowger_model::time::TimeMs;
@@ -40,7 +40,7 @@ impl WithholdReason {
 impl Engine {
     pub(crate) fn agentless_exclusion(
         &self,
-        rows: &dyn Rows,
+        rows: &dyn RowsRead,
         (site, spec): (&Site, &CampaignSpec),
         task: &Task,
     ) -> Option<(TaskState, &'static str)> {
@@ -112,6 +112,9 @@ impl Engine {
         {
             return Some(WithholdReason::Cancelled("the appointment has changed or begun"));
         }
+        if message.status == MessageStatus::Queued && self.is_action_text_blocked(rows, row, message) == Some(true) {
+            return Some(WithholdReason::Cancelled("the recipient has opted out"));
+        }
         let id = task_id(message).filter(|_| message.status == MessageStatus::Queued)?;
         let (site, now): (&Site, _) = (self.site(&row.tenant)?, self.state.meta.now);
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
@@ -123,7 +126,11 @@ impl Engine {
         }
         // A failed message may be retried after its recipient was imported again.
         let queued = task.response.message.as_ref();
-        if self.has_level(3) && queued.is_some_and(|queued_message| task.is_superseded(rows, queued_message.at)) {
+        if self.has_level(3)
+            && queued.is_some_and(|queued_message| {
+                task.is_superseded(rows, queued_message.at, self.state.meta.feature_level)
+            })
+        {
             return Some(WithholdReason::Cancelled("the recipient has a newer task"));
         }
         // The checks below depend on the date, and a wrong one could cancel the message for good.
@@ -133,7 +140,7 @@ impl Engine {
         let Some(spec) = site.campaign(&task.campaign).filter(|spec| spec.is_valid_at(now)) else {
             return Some(WithholdReason::Cancelled("the campaign has ended"));
         };
-        if is_do_not_call(rows, site, &task.campaign, task.number) {
+        if is_do_not_call(rows, site, &task.campaign, task.number) || self.dnc_entry_of(rows, site, &task).is_some() {
             return Some(WithholdReason::Cancelled("the recipient has opted out"));
         }
         if let Some((_, reason)) = self.agentless_exclusion(rows, (site, spec), &task) {

@@ -75,7 +75,7 @@ impl Engine {
         if task.state == TaskState::Done
             && before.dial_result() == invalid
             && !task.is_last
-            && !task.is_superseded(rows, dialled_at)
+            && !task.is_superseded(rows, dialled_at, self.state.meta.feature_level)
         {
             (task.state, task.due) = (TaskState::Retry, self.state.meta.now.plus(limits::TASK_RETRY_MS));
             task.note.clear();
@@ -120,7 +120,10 @@ impl Engine {
             dial.refund.get_or_insert(refund);
             return Some(());
         }
-        if before.is_last || before.state == TaskState::DoNotCall || before.is_superseded(rows, last.at) {
+        if before.is_last
+            || before.state == TaskState::DoNotCall
+            || before.is_superseded(rows, last.at, self.state.meta.feature_level)
+        {
             return None;
         }
         let refund = refund_for(before.disputed?)?;

@@ -1,4 +1,4 @@
-//! Campaign call results: a task is completed, retried or marked do-not-call. Also maintains the DNC lists.
+//! Campaign call results: a task is completed, retried or marked do-not-call.
 //!
 //! The end of a call and its task's next step are one commit, however the call ended. A call that failed because of a
 //! carrier, a bot or a node is [refunded](super::refunds).
@@ -8,25 +8,15 @@
 
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::call::cdr::CdrRow;
-use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
-use strowger_model::command::{NewOptOut, Rejection};
-use strowger_model::crm::customer::read_customer;
-use strowger_model::ids::{AgentId, CallId, ClientName, TenantId, TenantKey};
-use strowger_model::ivr::flow::ScriptRun;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::ids::{AgentId, CallId, TenantKey};
 use strowger_model::limits;
-use strowger_model::number::E164;
-use strowger_model::operations::event::Value;
 use strowger_model::outbound::dial_result::DialResult;
-use strowger_model::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index};
-use strowger_model::ports::{Rows, Table};
+use strowger_model::outbound::task::{CallTask, Task, TaskState, read_task};
+use strowger_model::ports::Rows;
 use strowger_model::site::{CampaignSpec, Retry};
-use strowger_state::store::read_row;
 
 use crate::Engine;
-use crate::desktop::outcomes::check_text;
-
-/// The flow variable that opts the caller out of campaign calls when set to `yes`.
-const OPT_OUT: &str = "opt_out";
 
 impl Engine {
     pub(crate) fn advance_tasks(&mut self, rows: &mut dyn Rows) {
@@ -37,6 +27,9 @@ impl Engine {
                 let cdr = cdr.clone();
                 self.task_call_ended(rows, &call_task, &cdr);
                 self.classify_campaign_call(rows, &cdr);
+                self.count_caller_id(&call_task, &cdr);
+            } else if !cdr.summary.outcomes.is_empty() {
+                self.apply_call_outcomes(rows, &cdr.clone());
             }
         }
         self.refund_streaks(rows);
@@ -102,7 +95,7 @@ impl Engine {
     /// The result to store: the CDR's, unless a provider's failure explains it.
     fn attempt_result(&self, task: &Task, cdr: &CdrRow) -> Option<DialResult> {
         let trunk = cdr.outbound_trunk().map(|name| (cdr.tenant.clone(), name.clone()));
-        let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
+        let outage = trunk.and_then(|trunk| self.outage_for(&trunk, task.lead.list));
         Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
             // During an outage every call gets the same response, so it is no evidence that this number is invalid.
             DialResult::InvalidNumber if outage.is_some_and(|outage| outage.run_status.is_some()) => DialResult::Failed,
@@ -305,149 +298,5 @@ impl Engine {
         let spec = site.and_then(|site| site.campaign(&task.campaign));
         let retry = outcome.and_then(|outcome| self.outcome_rule(spec?, outcome));
         retry == Some(Retry::Never)
-    }
-
-    pub(crate) fn opt_out_by_command(
-        &mut self,
-        rows: &mut dyn Rows,
-        list: (&TenantId, Option<&ClientName>),
-        requests: Vec<NewOptOut>,
-    ) -> Result<(), Rejection> {
-        if requests.len() > limits::OPT_OUTS_PER_COMMAND {
-            return Err(Rejection::Conflict("these are too many at once".to_owned()));
-        }
-        // All requests are validated first, so that a rejected command changes nothing.
-        for request in &requests {
-            check_text("the reason", &request.reason, limits::TASK_TEXT_BYTES)?;
-        }
-        for request in requests {
-            self.add_to_dnc(rows, list, request.number, (request.reason, request.call));
-        }
-        Ok(())
-    }
-
-    /// Adds a number to the DNC list that applies to the call, or to the global one.
-    pub(crate) fn opt_out(
-        &mut self,
-        rows: &mut dyn Rows,
-        tenant: &TenantId,
-        number: E164,
-        (reason, call): (String, Option<CallId>),
-    ) {
-        let list = call.and_then(|call| self.dnc_list_of_call(rows, tenant, call));
-        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (reason, call));
-    }
-
-    /// Adds a number to a client's DNC list or the global one. An opt-out in a campaign call covers all numbers of the
-    /// lead and of its customer.
-    pub(crate) fn add_to_dnc(
-        &mut self,
-        rows: &mut dyn Rows,
-        list: (&TenantId, Option<&ClientName>),
-        number: E164,
-        (reason, call): (String, Option<CallId>),
-    ) {
-        let mut numbers = std::collections::BTreeSet::from([number]);
-        let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
-            let tasks = tasks_by_index(
-                rows,
-                list.0,
-                (&keys::by_number(list.0, number), None),
-                limits::TASKS_SCANNED_PER_CONTACT,
-            );
-            tasks.into_iter().find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
-        });
-        if let Some(lead) = lead {
-            let customer = lead.customer.as_ref().and_then(|id| read_customer(rows, list.0, id));
-            numbers.extend(lead.known_numbers());
-            numbers.extend(customer.into_iter().flat_map(|customer| customer.profile.numbers));
-        }
-        for number in numbers {
-            self.add_dnc_entry(rows, list, number, (reason.clone(), call));
-        }
-    }
-
-    /// Writes one DNC entry, closes the tasks that it blocks, and cancels their unanswered calls.
-    fn add_dnc_entry(
-        &mut self,
-        rows: &mut dyn Rows,
-        (tenant, client): (&TenantId, Option<&ClientName>),
-        number: E164,
-        (reason, call): (String, Option<CallId>),
-    ) {
-        let key = keys::dnc_entry(tenant, client, number);
-        let existing = read_row::<OptOut>(rows, Table::OptOut, &key);
-        // An import's entry is replaced, so that undoing the import leaves this request in force.
-        if existing.as_ref().is_none_or(OptOut::is_from_import) {
-            let row = OptOut {
-                client: client.cloned(),
-                tenant: tenant.clone(),
-                number,
-                at: self.state.meta.now,
-                by: self.written_by(),
-                reason,
-                call,
-                sms_stops: std::collections::BTreeSet::new(),
-            };
-            self.writer(rows).put(Table::OptOut, &key, &row);
-            let fields =
-                [("number", Value::from(number.to_string())), ("call", call.map(|call| call.to_string()).into())];
-            let owner = client.map(|client| ("client", Value::from(client.as_str())));
-            self.event("optout.added", "", fields.into_iter().chain(owner));
-        } else if let Some(mut entry) = existing.filter(OptOut::is_from_sms) {
-            // An SMS START must not undo this opt-out.
-            entry.sms_stops.clear();
-            self.writer(rows).put(Table::OptOut, &key, &entry);
-        }
-        let prefix = keys::by_number(tenant, number);
-        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
-        for before in tasks.into_iter().filter(|task| task.state.is_open()) {
-            let owner = self.site(tenant).and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
-            if client.is_some() && owner != client {
-                continue;
-            }
-            let mut task = before.clone();
-            task.state = TaskState::DoNotCall;
-            self.task_event("task.never", &task, before.call());
-            self.write_task(rows, Some(&before), task);
-            let row = before.call().and_then(|call| self.state.calls.get(&call));
-            let ringing = row.filter(|row| row.is_dialling_task()).map(|row| row.id);
-            if let Some(call) = ringing {
-                self.clear_call(call, (Disposition::Rejected, Cause::CLOSED));
-            }
-        }
-    }
-
-    /// Removes a number from a DNC list. Closed tasks stay closed.
-    pub(crate) fn opt_in(
-        &mut self,
-        rows: &mut dyn Rows,
-        (tenant, client): (&TenantId, Option<&ClientName>),
-        number: E164,
-    ) -> Result<(), Rejection> {
-        let key = keys::dnc_entry(tenant, client, number);
-        if rows.get(Table::OptOut, &key).is_none() {
-            return Err(Rejection::NotFound(format!("opt-out {number}")));
-        }
-        self.writer(rows).delete(Table::OptOut, &key);
-        let fields = [("number", Value::from(number.to_string()))];
-        let owner = client.map(|client| ("client", Value::from(client.as_str())));
-        self.event("optout.removed", "", fields.into_iter().chain(owner));
-        Ok(())
-    }
-
-    /// Queues an opt-out if a flow has just set the opt-out variable.
-    pub(crate) fn detect_flow_opt_out(&mut self, id: CallId, run: &ScriptRun) {
-        let is_opted_out = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
-        let call = self.state.calls.get(&id).filter(|_| is_opted_out(run));
-        let was_opted_out = |call: &CallRow| call.ivr().is_some_and(|before| is_opted_out(&before.run));
-        let Some(call) = call.filter(|call| !was_opted_out(call)) else {
-            return;
-        };
-        let party = self.served_party(call);
-        if let Some(number) = party.e164.filter(|_| party.is_authenticated()) {
-            let entry = (call.tenant.clone(), number, id);
-            self.state.batch.tasks.opt_outs.push(entry);
-        }
     }
 }

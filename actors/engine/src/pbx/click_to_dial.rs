@@ -21,6 +21,14 @@ use strowger_state::store::read_row;
 use crate::Engine;
 use crate::call::legs::endpoints;
 
+/// Why a call is originated.
+pub(crate) enum DialPurpose {
+    Manual,
+    /// Its customer is matched later, within the campaign's client.
+    Campaign,
+    Training(Training),
+}
+
 impl Engine {
     pub(crate) fn dial(&mut self, rows: &dyn Rows, id: String, tenant: TenantId, request: Dial) -> Reply {
         let started = if request.options.customer_first {
@@ -29,7 +37,7 @@ impl Engine {
                 .map(|number| self.route_dialled(&tenant, &from, number));
             self.dial_customer_first(rows, tenant, &request, &routes).map_err(Rejection::CallControl)
         } else {
-            self.begin_dial(rows, tenant, request, self.pick_source_address())
+            self.begin_dial(rows, tenant, request, self.pick_source_address(), DialPurpose::Manual)
         };
         let (outcome, call, error) = match &started {
             Ok((call, _)) => ("done", Some(call.to_string()), None),
@@ -52,6 +60,7 @@ impl Engine {
         tenant: TenantId,
         request: Dial,
         anchor: Option<Anchor>,
+        purpose: DialPurpose,
     ) -> Result<(CallId, LegId), Rejection> {
         let (extension, to) = (request.extension.clone(), request.to.clone());
         let site = self.site(&tenant).filter(|site| site.extensions.contains_key(&extension));
@@ -69,7 +78,7 @@ impl Engine {
             let reason = format!("extension {extension} has as many live calls as it may");
             return Err(Rejection::Conflict(reason));
         }
-        self.originate(rows, tenant, &request, anchor, None)
+        self.originate(rows, tenant, &request, anchor, purpose)
     }
 
     /// Creates the call, and rings the extension's phones.
@@ -79,7 +88,7 @@ impl Engine {
         tenant: TenantId,
         request: &Dial,
         anchor: Option<Anchor>,
-        training: Option<Training>,
+        purpose: DialPurpose,
     ) -> Result<(CallId, LegId), Rejection> {
         let (extension, site) = (request.extension.clone(), self.site(&tenant).cloned());
         let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
@@ -94,7 +103,7 @@ impl Engine {
             data: request.data.clone(),
             ..CallArrived::new(tenant, address, node, epoch, from, request.to.clone())
         };
-        let party = self.match_customer(rows, &arrived);
+        let party = matches!(purpose, DialPurpose::Manual).then(|| self.match_customer(rows, &arrived)).flatten();
         let mut call = self.new_call(arrived);
         let id = call.id;
         let until = self.state.meta.now.plus(request.options.ring_ms());
@@ -103,7 +112,7 @@ impl Engine {
         // The leg that answers becomes the caller's leg.
         call.legs.clear();
         let fields = endpoints(call.from.number.as_str(), call.to.as_str());
-        if let Some(training) = training {
+        if let DialPurpose::Training(training) = purpose {
             (call.client, call.placed_by) = (None, Some(training.agent.clone()));
             call.training = Some(Box::new(training));
         } else {

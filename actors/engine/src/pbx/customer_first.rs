@@ -10,7 +10,8 @@ use strowger_model::call::{Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{CallArrived, Dial};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, ClientName, LegId, TenantId};
-use strowger_model::outbound::task::dnc_entries;
+use strowger_model::outbound::person::Person;
+use strowger_model::outbound::task::dnc_entry;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
@@ -95,8 +96,11 @@ impl Engine {
         }
         let client: Option<&ClientName> =
             site.client_of_number(request.extension.as_str()).or_else(|| extension?.client.as_ref());
-        let mut entries = request.called.into_iter().flat_map(|number| dnc_entries(rows, &site.tenant, number));
-        if entries.any(|entry| entry.client.is_none() || entry.client.as_ref() == client) {
+        let numbers = match self.has_level(4) {
+            true => Person::of_number(rows, site, client, (request.called, None)).numbers,
+            false => request.called.into_iter().collect(),
+        };
+        if numbers.into_iter().any(|number| dnc_entry(rows, &site.tenant, client, number).is_some()) {
             return Err(ControlError::DoNotCall);
         }
         if !is_available {

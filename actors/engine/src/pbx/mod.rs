@@ -3,7 +3,7 @@
 mod blf;
 mod blocklist;
 mod business_hours;
-mod click_to_dial;
+pub(crate) mod click_to_dial;
 mod conference_transfer;
 mod customer_first;
 mod external_legs;

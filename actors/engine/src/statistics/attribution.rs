@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::cdr::{CdrRow, SaleOutcomes};
 use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
 use strowger_model::ids::AgentId;
 use strowger_model::pbx::dial_plan::FeatureCode;
-use strowger_model::site::Script;
+use strowger_model::site::{PricedUnit, Script, Site};
 use strowger_model::statistics::counted_event::CountedEvent;
 use strowger_model::statistics::counters::{StatsEvent, Subject};
 
@@ -38,6 +38,7 @@ impl Engine {
             }
             (cdr.unowned_queues, cdr.former_queues) = (Some(unowned), former);
         }
+        cdr.sales = self.site(&cdr.tenant).filter(|_| self.has_level(4)).and_then(|site| sale_outcomes(site, cdr));
         let at = self.state.meta.now;
         let counted = |agent, event| CountedEvent { at, queue: None, agent, event };
         let is_outbound = call.task.is_some() || call.case.is_some() || call.was_dialled_out();
@@ -103,4 +104,21 @@ fn is_self_service(cdr: &CdrRow) -> bool {
         && cdr.attribution().routed_queues().next().is_none()
         && cdr.menus.iter().all(|menu| menu.script.mailbox().is_none())
         && cdr.menus.iter().any(|menu| menu.has_input())
+}
+
+/// `None` unless two agents could each record the same sale.
+fn sale_outcomes(site: &Site, cdr: &CdrRow) -> Option<Box<SaleOutcomes>> {
+    let (attribution, client) = (cdr.attribution(), cdr.client.as_ref());
+    let first = attribution.agents().next()?;
+    attribution.agents().find(|agent| *agent != first)?;
+    let prices = client.and_then(|name| site.clients.get(name)).into_iter().flat_map(|spec| &spec.prices);
+    let priced = prices.filter_map(|price| match &price.per {
+        PricedUnit::Outcome(name) => Some(name),
+        _ => None,
+    });
+    let campaigns = site.records.campaigns.values().filter(|spec| site.client_of_campaign(spec) == client);
+    let groups: BTreeSet<_> = priced.chain(campaigns.flat_map(|spec| &spec.content.conversion)).cloned().collect();
+    let foreign =
+        attribution.queues().filter(|queue| site.client_of_queue(queue).is_some_and(|owner| Some(owner) != client));
+    (!groups.is_empty()).then(|| Box::new(SaleOutcomes { groups, foreign_queues: foreign.cloned().collect() }))
 }

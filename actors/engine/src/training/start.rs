@@ -9,6 +9,7 @@ use strowger_model::site::RecordRule;
 use strowger_model::training::{TRAINING, Training};
 
 use crate::Engine;
+use crate::pbx::click_to_dial::DialPurpose;
 
 impl Engine {
     /// Rings the phone at which the trainee is signed in, or else the trainee's own extension.
@@ -43,7 +44,8 @@ impl Engine {
         let fields = [("agent", Value::from(agent.as_str())), ("scenario", scenario.as_str().into())];
         let training = Training { scenario, agent, queues: spec.queues.clone() };
         let request = Dial::new(extension, TRAINING.to_owned());
-        let (call, leg) = self.originate(rows, tenant, &request, self.pick_source_address(), Some(training))?;
+        let (call, leg) =
+            self.originate(rows, tenant, &request, self.pick_source_address(), DialPurpose::Training(training))?;
         self.event("training.started", call, fields);
         Ok(Reply::Call { call, leg })
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CallProvider;
 use crate::call::{CallRow, Disposition};
-use crate::ids::{CallId, LegId, TrunkName};
+use crate::ids::{CallId, LegId, ListId, TrunkName};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -28,6 +28,9 @@ pub struct AutoDial {
     pub bot_served: Option<bool>,
     /// The first response of a bot session that has yet to succeed.
     pub bot_active_at: Option<TimeMs>,
+    /// The list of its lead.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub list: Option<ListId>,
 }
 
 /// The carrier's responses on one leg.
@@ -117,6 +120,8 @@ pub enum HoldCause {
     Full,
     /// `trunk off`.
     Disabled,
+    /// The lead's list is held after a run of this response.
+    InvalidNumbers(String),
 }
 
 impl fmt::Display for DialHold {
@@ -127,6 +132,7 @@ impl fmt::Display for DialHold {
             HoldCause::Paced => write!(out, "{provider} is at its outbound call rate (`cps_out` or slow start)"),
             HoldCause::Full => write!(out, "{provider} is full"),
             HoldCause::Disabled => write!(out, "{provider} is disabled"),
+            HoldCause::InvalidNumbers(reason) => write!(out, "a list is held for its invalid numbers: {reason}"),
         }
     }
 }

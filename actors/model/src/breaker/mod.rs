@@ -12,7 +12,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{CallId, LegId, TaskId, TenantId, TrunkName};
+use crate::ids::{CallId, LegId, ListId, TaskId, TenantId, TrunkName};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -70,6 +70,9 @@ pub struct OpenBreaker {
     /// The SIP status, if a run of identical callee failures opened the trunk's breaker. Only a call with a different
     /// result closes it.
     pub run_status: Option<u16>,
+    /// Set while the run consists of one lead list's invalid numbers. Only that list is held.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub list: Option<ListId>,
 }
 
 /// An answer, or a failure that seems to be the callee's.
@@ -80,6 +83,9 @@ pub struct CalleeResult {
     pub status: Option<u16>,
     /// The attempt to refund if the breaker opens.
     pub charged: Option<(TaskId, CallId)>,
+    /// The lead list, if the number was invalid.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub list: Option<ListId>,
 }
 
 /// A task, callback or fax in the current run of consecutive failures.

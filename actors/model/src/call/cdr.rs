@@ -13,7 +13,7 @@ use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::segment::Segment;
 use crate::call::{CallRow, Cause, Disposition, ForwardInfo, LegRole, LegRow, QueueExit};
 use crate::crm::Direction;
-use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary};
+use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, WrapUpSummary, is_in_group};
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId, TrunkName};
 use crate::ivr::flow::IvrSession;
@@ -180,6 +180,18 @@ pub struct CdrRow {
     /// A click-to-dial call to an external number ended before the extension answered, so it has no trunk leg.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_undialled_outbound: bool,
+    /// Set if several agents handled the call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sales: Option<Box<SaleOutcomes>>,
+}
+
+/// The outcomes that count once per call, however many agents choose them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SaleOutcomes {
+    /// The client's priced outcomes and the conversions of its campaigns, when the call ended.
+    pub groups: BTreeSet<String>,
+    /// The call's queues that belong to other clients. An outcome there is a separate sale.
+    pub foreign_queues: BTreeSet<QueueName>,
 }
 
 impl CdrRow {
@@ -286,6 +298,7 @@ impl CdrRow {
             former_queues: BTreeSet::new(),
             campaign_call: None,
             is_undialled_outbound: false,
+            sales: None,
         }
     }
 
@@ -371,7 +384,7 @@ impl CdrRow {
     }
 
     /// The outcomes that are counted and billed, oldest first. Each agent's last outcome is used, unless a supervisor
-    /// sets an outcome for the whole call, which replaces them all.
+    /// sets an outcome for the whole call, which replaces them all. A sale counts for the last agent who chose it.
     pub fn final_outcomes(&self) -> Vec<&ChosenOutcome> {
         let mut outcomes: Vec<&ChosenOutcome> = Vec::new();
         for new in &self.summary.outcomes {
@@ -390,7 +403,35 @@ impl CdrRow {
             outcomes
                 .retain(|outcome| outcome.name != call_outcome.name || !outcome.agent.as_ref().is_some_and(is_covered));
         }
+        if let Some(sales) = &self.sales {
+            let is_foreign = |outcome: &ChosenOutcome| {
+                let queue = outcome.owner().and_then(|agent| self.attribution().queue_of(agent));
+                queue.is_some_and(|queue| sales.foreign_queues.contains(queue))
+            };
+            for group in &sales.groups {
+                let is_sale = |outcome: &ChosenOutcome| is_in_group(&outcome.name, group) && !is_foreign(outcome);
+                let last = outcomes.iter().copied().rfind(|outcome| is_sale(outcome));
+                outcomes.retain(|outcome| !is_sale(outcome) || Some(*outcome) == last);
+            }
+        }
         outcomes
+    }
+
+    /// How long the call was connected on its trunk: on the outbound one, or else on the inbound one. This is the time
+    /// that the carrier bills, including IVR, queue and hold time.
+    pub fn trunk_ms(&self) -> u64 {
+        let outbound = self.outbound_trunk();
+        let is_billed = |leg: &&LegRow| match (leg.transport_role(), outbound) {
+            (LegRole::Trunk(name, _), Some(trunk)) => name == trunk && leg.target.is_some(),
+            (LegRole::Caller, None) => self.trunk.is_some(),
+            _ => false,
+        };
+        let durations = self
+            .legs
+            .iter()
+            .filter(is_billed)
+            .filter_map(|leg| Some(leg.ended_at.unwrap_or(self.ended_at).since(leg.connected_at()?)));
+        durations.sum()
     }
 
     /// The final outcomes, each with the agent and queue for which it counts.

@@ -44,11 +44,14 @@ pub struct CustomerFirst {
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DtmfSequence {
-    /// Digits and [`DTMF_PAUSE`].
+    /// Digits and [`DTMF_PAUSE`]. If `sealed` is set, each digit is a placeholder, from which `apply` takes the timing.
     pub digits: String,
     pub duration_ms: u32,
     /// The digits are handled as if the leg's party had pressed them.
     pub is_received: bool,
+    /// The real digits, encrypted with the cluster's key.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
+    pub sealed: Vec<u8>,
 }
 
 /// Omits the digits, which may be a PIN.
@@ -59,6 +62,13 @@ impl std::fmt::Debug for DtmfSequence {
 }
 
 impl DtmfSequence {
+    /// Replaces the digits with their ciphertext, so that they reach neither the log nor a backup in clear text.
+    #[must_use]
+    pub fn seal(self, encrypt: impl FnOnce(&str) -> Vec<u8>) -> Self {
+        let digits = self.digits.replace(|digit| digit != DTMF_PAUSE, "?");
+        Self { sealed: encrypt(&self.digits), digits, ..self }
+    }
+
     /// Each character, with the time until the next one in ms.
     pub fn steps(&self) -> impl Iterator<Item = (char, u64)> {
         self.digits.chars().map(|digit| match digit {

@@ -23,6 +23,9 @@ pub struct LeadBatch {
     pub recycle: bool,
     /// The client whose DNC list takes the marked numbers; `None` for the global list.
     pub dnc_list: Option<ClientName>,
+    /// Batches for one list with the same value form one import, which can be undone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub run: Option<u64>,
 }
 
 impl LeadBatch {
@@ -107,7 +110,10 @@ pub struct LeadsImported {
     /// Rows that changed the numbers or columns of a lead on this list.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub updated: u64,
-    /// Rows marked as finished that match an existing lead only by ID. That lead stays open.
+    /// Rows that match an open lead only by ID. That lead is unchanged.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ambiguous: Vec<u64>,
+    /// New leads that share their number with another account.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared: u64,
 }

@@ -90,6 +90,13 @@ pub enum TaskChange {
         list: ListId,
         change: ListChange,
     },
+    /// Like [`TaskChange::Add`], but refused if the person's lead in the campaign is finished.
+    AddUnlessFinished(NewTask),
+    /// Undoes a lead import, which must be the latest one into its list.
+    UndoLeadImport {
+        campaign: CampaignName,
+        import: u64,
+    },
 }
 
 /// The calls that the pacer requests. `apply` starts those that pass the abandon limit and all other checks.

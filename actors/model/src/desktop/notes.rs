@@ -16,6 +16,11 @@ use crate::time::TimeMs;
 /// The outcome recorded when an agent does not choose a required one in time.
 pub const NONE_GIVEN: &str = "none given";
 
+/// True if `group` is this outcome, or one of its groups.
+pub fn is_in_group(outcome: &str, group: &str) -> bool {
+    outcome.strip_prefix(group).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChosenOutcome {
     /// Its name in the site, such as `complaint/late delivery`, or [`NONE_GIVEN`].

@@ -235,6 +235,20 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Message.timeline", 4),
     ("MetaRow.lineage", 4),
     ("NodeRow.handover", 4),
+    ("AutoDial.list", 4),
+    ("CallTask.caller_id", 4),
+    ("CalleeResult.list", 4),
+    ("CampaignRow.caller_ids", 4),
+    ("CampaignRow.imports", 4),
+    ("CampaignRow.undo", 4),
+    ("CampaignSpec.caller_ids", 4),
+    ("CdrRow.sales", 4),
+    ("DtmfSequence.sealed", 4),
+    ("LeadBatch.run", 4),
+    ("LeadsImported.shared", 4),
+    ("OpenBreaker.list", 4),
+    ("Task.contact_outcome", 4),
+    ("Task.import", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -275,7 +289,7 @@ variants! {
     crate::acd::wait_reason::WaitReason as Hindrance { 1: Unstaffed=NobodyAtWork AllBusy Skills Reserved=Kept; }
     crate::breaker::CallProvider as CallProvider { 3: Trunk Bot; }
     crate::breaker::dial::CarrierResponse as CarrierResponse { 3: Ringing Progress Final; }
-    crate::breaker::dial::HoldCause as HoldCause { 3: Open Paced Full Disabled; }
+    crate::breaker::dial::HoldCause as HoldCause { 3: Open Paced Full Disabled; 4: InvalidNumbers; }
     crate::call::hangup_prompt::HangupPrompt as HangupPrompt {
         3: Greeting RecordingNotice Announcement Advert Music Ringback Silence Ivr;
     }
@@ -598,12 +612,15 @@ variants! {
         1: Next Add List Drop Reschedule=Again Pause OptOut OptIn;
         2: Pacing=Pace Blend ClientOptOut ClientOptIn Preview Agentless Convert;
         3: Import ChangeList;
+        4: AddUnlessFinished UndoLeadImport;
     }
     crate::command::LeadAction as LeadAction { 3: Dial Finish DoNotCall Suppress; }
     crate::command::ListChange as ListChange { 3: Set Recycle Delete; }
     crate::command::ListExpiry as ListExpiry { 3: Never Now At; }
-    crate::outbound::lead::LeadClosure as LeadClosure { 3: FileStatus ListEnded; }
-    crate::outbound::list::ListError as ListError { 3: Expired Busy TooManyLists TooManyColumns; }
+    crate::outbound::lead::LeadClosure as LeadClosure { 3: FileStatus ListEnded; 4: OtherContact; }
+    crate::outbound::caller_id::CallerIdSelection as CallerIdSelection { 4: Rotation AreaCode; }
+    crate::outbound::import_journal::LeadChange as LeadChange { 4: Dnc Task Marked; }
+    crate::outbound::list::ListError as ListError { 3: Expired Busy TooManyLists TooManyColumns; 4: NothingToUndo Undoing; }
     crate::outbound::list::SweepAction as SweepAction { 3: Recycle Expire Delete Reassign; }
     crate::command::TaskReply as TaskReply { 1: Created=Made Started=Begun Listed; 3: Imported; }
     crate::deadline::Deadline as Deadline {

@@ -31,8 +31,18 @@ pub const LEAD_NUMBERS: usize = 3;
 /// Further numbers by which a lead is recognised.
 pub const LEAD_OTHER_NUMBERS: usize = 12;
 
-/// Lists that a lead can be on besides the one that dials it.
+/// Lists that a lead can be on besides the one that dials it, below feature level 4. It then leaves the oldest.
 pub const LEAD_MEMBERSHIPS: usize = 7;
+
+/// Lists that an open lead can be on: two months of daily files. A row for a further list is rejected, because each
+/// dial updates the counters of all the lead's lists.
+pub const LISTS_PER_LEAD: usize = 64;
+
+/// A campaign's latest imports that can be undone. They are stored in its row, which is rewritten on every dial.
+pub const LEAD_IMPORTS: usize = 10;
+
+/// Numbers in a campaign's caller ID pool. Their counters are stored in the campaign's row too.
+pub const CALLER_IDS: usize = 100;
 
 /// Minimum interval between two renewals of a finished lead's suppression.
 pub const LEAD_RENEWAL_MS: u64 = 30 * 86_400_000;

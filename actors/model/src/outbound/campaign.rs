@@ -1,10 +1,15 @@
 //! Campaign runtime state: pause flag, statistics and the progress of the selection rule's customer scan.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::breaker::dial::DialHold;
 use crate::ids::{CampaignName, CustomerId, TaskId, TenantId};
+use crate::number::E164;
+use crate::outbound::caller_id::CallerIdUsage;
 use crate::outbound::compliance::DialerState;
+use crate::outbound::import_journal::{LeadImport, LeadUndo};
 use crate::outbound::response::{ResponseCounts, Throttle};
 use crate::outbound::task::{Task, TaskState};
 use crate::time::TimeMs;
@@ -117,11 +122,24 @@ pub struct CampaignRow {
     /// An attempt cap was relaxed, and the capped tasks older than this one are yet to be released.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cap_release: Option<TaskId>,
+    /// The lead imports that can be undone, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub imports: Vec<LeadImport>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub undo: Option<Box<LeadUndo>>,
+    /// Its calls per number of its caller ID pool.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub caller_ids: BTreeMap<E164, CallerIdUsage>,
 }
 
 impl CampaignRow {
     pub fn new(tenant: TenantId, name: CampaignName) -> Self {
         Self { tenant, name, ..Self::default() }
+    }
+
+    /// The import that is being undone.
+    pub fn undoing(&self) -> Option<&LeadImport> {
+        self.undo.as_ref().filter(|undo| undo.is_running()).map(|undo| &undo.import)
     }
 
     pub fn calls_on(&self, day: u32) -> u32 {

@@ -25,12 +25,21 @@ impl CampaignSpec {
             if let Some(retry) = self.retry.get(name) {
                 return Some(*retry);
             }
-            if name.rsplit('/').next().is_some_and(has_dnc_phrase) || is_in(WHOLE_NAMES, &name.to_lowercase()) {
+            if is_dnc_name(name) {
                 return Some(Retry::Never);
             }
             (name, _) = name.rsplit_once('/')?;
         }
     }
+}
+
+/// True if the name of an outcome, or of one of its groups, means do-not-call.
+pub fn means_dnc(outcome: &str) -> bool {
+    std::iter::successors(Some(outcome), |name| Some(name.rsplit_once('/')?.0)).any(is_dnc_name)
+}
+
+fn is_dnc_name(name: &str) -> bool {
+    name.rsplit('/').next().is_some_and(has_dnc_phrase) || is_in(WHOLE_NAMES, &name.to_lowercase())
 }
 
 fn is_in(list: &str, word: &str) -> bool {

@@ -31,6 +31,8 @@ named_enum! {
         FileStatus = "finished",
         /// It was still open when its list expired or was deleted.
         ListEnded = "expired",
+        /// By the outcome of a returned call, a manual call or a conversation.
+        OtherContact = "other_contact",
     }
 }
 
@@ -129,6 +131,11 @@ impl Lead {
         Some(lines.collect::<Vec<_>>().join(" ")).filter(|value| !value.is_empty())
     }
 
+    /// The hash of its full name, even if that has been deleted.
+    pub fn full_name_hash(&self) -> Option<u64> {
+        full_name_hash(&self.name).or(self.name_hash)
+    }
+
     pub fn text_bytes(&self) -> usize {
         let cells = self.columns.iter().flat_map(|(name, value)| [name, value]);
         let fields = [&self.external_id, &self.name, &self.status];
@@ -139,7 +146,7 @@ impl Lead {
     #[must_use]
     pub fn without_details(self) -> Self {
         Self {
-            name_hash: full_name_hash(&self.name).or(self.name_hash),
+            name_hash: self.full_name_hash(),
             external_id: String::new(),
             name: String::new(),
             status: String::new(),
@@ -190,6 +197,7 @@ impl Task {
             note: "kept to suppress reimports".to_owned(),
             response: Default::default(),
             refunds: Default::default(),
+            import: None,
             lead: Lead {
                 list: None,
                 memberships: Vec::new(),
@@ -215,7 +223,8 @@ impl Task {
         match (self.dial_result(), self.lead.closed, message) {
             _ if self.state == TaskState::DoNotCall => DNC,
             (Some(DialResult::Answered), ..) => DialResult::Answered.as_str(),
-            (_, Some(closure @ LeadClosure::FileStatus), _) | (None, Some(closure), _) => closure.as_str(),
+            (_, Some(closure @ (LeadClosure::FileStatus | LeadClosure::OtherContact)), _)
+            | (None, Some(closure), _) => closure.as_str(),
             (_, None, _) if self.is_last && self.lead.list.is_some() => DROPPED,
             (Some(result), ..) => result.as_str(),
             (None, None, Some(MessageStatus::Failed)) => DialResult::Failed.as_str(),
@@ -239,7 +248,7 @@ impl Task {
 
     /// True if both are about the same person and purpose. Leads with different IDs may share an alternate number,
     /// such as a switchboard.
-    pub fn is_same_lead(&self, other: &Self) -> bool {
+    pub fn is_same_lead(&self, other: &Self, level: u32) -> bool {
         if self.has_same_id(other) {
             return self.data.appointment == other.data.appointment;
         }
@@ -251,6 +260,7 @@ impl Task {
         };
         (shares_number || self.customer.is_some() && self.customer == other.customer)
             && self.data.has_same_purpose(&other.data)
+            && !self.is_other_account(other, level)
     }
 
     /// The other tasks of its campaign that share a number, the ID or the customer, newest first.

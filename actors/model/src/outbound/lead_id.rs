@@ -70,6 +70,18 @@ impl Lead {
 }
 
 impl Task {
+    /// True if the client's own IDs say that a stored lead is a separate account, even at the same number. An ID that
+    /// was deleted or made from a row number counts only if the names differ too.
+    pub fn is_other_account(&self, stored: &Self, level: u32) -> bool {
+        let (ours, theirs) = (&self.lead, &stored.lead);
+        let has_other_name = || ours.full_name_hash().zip(theirs.full_name_hash()).is_some_and(|(a, b)| a != b);
+        level >= 4
+            && !ours.external_id.is_empty()
+            && theirs.id_hash.is_some()
+            && ours.id_hashes().is_disjoint(&theirs.id_hashes())
+            && (!theirs.external_id.is_empty() || has_other_name())
+    }
+
     /// True if a stored lead has this row's ID, and a number, the name or the list corroborates it.
     pub fn has_same_id(&self, stored: &Self) -> bool {
         let known = stored.known_numbers();

@@ -133,6 +133,10 @@ pub enum ListError {
     /// See [`limits::LIST_COLUMNS`].
     #[error("a list can have at most {} columns", limits::LIST_COLUMNS)]
     TooManyColumns,
+    #[error("list {0} has no import that can be undone")]
+    NothingToUndo(String),
+    #[error("an import into list {0} is being undone")]
+    Undoing(String),
 }
 
 impl LeadList {

@@ -34,6 +34,11 @@ pub struct Membership {
 }
 
 impl Task {
+    /// All the lists that it is on.
+    pub fn lists(&self) -> impl Iterator<Item = ListId> {
+        self.lead.list.into_iter().chain(self.lead.memberships.iter().map(|membership| membership.list))
+    }
+
     /// Its current row; `None` without a list.
     pub fn to_membership(&self) -> Option<Membership> {
         Some(Membership {

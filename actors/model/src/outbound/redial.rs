@@ -61,7 +61,7 @@ impl Task {
         self.numbers().into_iter().any(|number| !self.is_invalid(number))
     }
 
-    fn is_invalid(&self, number: E164) -> bool {
+    pub fn is_invalid(&self, number: E164) -> bool {
         let latest = self.attempts.iter().skip(self.lead.recycled_attempts).rfind(|attempt| attempt.number == number);
         latest.is_some_and(|attempt| attempt.result == Some(DialResult::InvalidNumber))
     }

@@ -10,6 +10,7 @@ use strowger_types::named_enum;
 
 use crate::call::data::Variables;
 use crate::conversation::{MessageId, MessageStatus};
+use crate::desktop::notes::is_in_group;
 use crate::outbound::task::Task;
 use crate::site::ContentSpec;
 use crate::time::TimeMs;
@@ -97,6 +98,7 @@ pub struct Throttle {
 impl Task {
     pub fn is_converted(&self) -> bool {
         self.is_reached && (self.response.meets_goal || self.response.is_reported)
+            || self.contact_outcome.as_ref().is_some_and(|outcome| outcome.is_conversion)
     }
 }
 
@@ -170,9 +172,7 @@ impl ContentSpec {
 
     /// True if one of the outcomes or answers is a `conversion`.
     pub fn meets_goal<'o>(&self, outcomes: impl Iterator<Item = &'o str> + Clone, answers: &Variables) -> bool {
-        self.conversion.iter().any(|goal| {
-            let mut suffixes = outcomes.clone().filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
-            suffixes.any(|rest| rest.is_empty() || rest.starts_with('/')) || is_in_cell(answers, goal)
-        })
+        let mut goals = self.conversion.iter();
+        goals.any(|goal| outcomes.clone().any(|outcome| is_in_group(outcome, goal)) || is_in_cell(answers, goal))
     }
 }

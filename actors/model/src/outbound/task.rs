@@ -17,6 +17,7 @@ use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, 
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::PredictiveCallStatus;
+use crate::outbound::contact::ContactOutcome;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::lead::Lead;
 use crate::outbound::personalisation::TaskData;
@@ -153,6 +154,12 @@ pub struct Task {
     /// Its list, columns and alternate numbers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lead: Lead,
+    /// The outcome of the latest returned call, manual call or conversation that acted on it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub contact_outcome: Option<Box<ContactOutcome>>,
+    /// The last import that changed or confirmed it, if that can be undone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub import: Option<u64>,
 }
 
 impl Task {
@@ -177,7 +184,7 @@ impl Task {
     }
 
     /// True if another task for the same person and purpose was added at or after `since`.
-    pub fn is_superseded(&self, rows: &(impl RowsRead + ?Sized), since: TimeMs) -> bool {
+    pub fn is_superseded(&self, rows: &(impl RowsRead + ?Sized), since: TimeMs, level: u32) -> bool {
         let tasks = tasks_of_person(rows, &self.tenant, self.number, self.customer.as_ref());
         tasks.iter().any(|other| {
             other.id > self.id
@@ -185,6 +192,7 @@ impl Task {
                 && other.campaign == self.campaign
                 && other.case == self.case
                 && other.data.has_same_purpose(&self.data)
+                && !other.is_other_account(self, level)
         })
     }
 
@@ -201,6 +209,11 @@ impl Task {
         self.state = if self.attempts.is_empty() { TaskState::Due } else { TaskState::Retry };
         (self.due, self.tries) = (at, 0);
         self.note.clear();
+    }
+
+    /// True while it waits for a callback at a time that was agreed with the customer.
+    pub fn has_promised_callback(&self) -> bool {
+        self.state.is_open() && self.agreed_callback.is_some() && !self.is_last
     }
 
     /// The outcome of the last attempt.
@@ -296,6 +309,9 @@ pub struct CallTask {
     /// The lead's own time zones, as POSIX TZ rules.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub time_zones: Vec<String>,
+    /// The caller ID from the campaign's pool.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub caller_id: Option<E164>,
 }
 
 impl CallTask {
@@ -315,6 +331,17 @@ pub fn is_do_not_call(rows: &(impl RowsRead + ?Sized), site: &Site, campaign: &C
     let is_on =
         |list: Option<&ClientName>| rows.get(Table::OptOut, &keys::dnc_entry(&site.tenant, list, number)).is_some();
     is_on(None) || client.is_some() && is_on(client)
+}
+
+/// A number's entry in the global DNC list, or else in a client's.
+pub fn dnc_entry(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    client: Option<&ClientName>,
+    number: E164,
+) -> Option<OptOut> {
+    let in_client_list = || decode_row(&rows.get(Table::OptOut, &keys::dnc_entry(tenant, Some(client?), number))?);
+    read_opt_out(rows, tenant, number).or_else(in_client_list)
 }
 
 /// A number's entries in all DNC lists, including those of removed clients.

@@ -215,6 +215,14 @@ impl OwnershipHistory {
         periods.map_or(&[], Vec::as_slice)
     }
 
+    /// False for a list or task created while its campaign's name belonged to another client or queue.
+    pub fn is_current_campaign(&self, campaign: &crate::ids::CampaignName, id: u64) -> bool {
+        let period_at = |id| self.period_at(NameKind::Campaign, campaign.as_str(), id);
+        period_at(id)
+            .zip(period_at(u64::MAX))
+            .is_none_or(|(then, now)| then.generation == now.generation || then.ownership == now.ownership)
+    }
+
     /// The ownership period of a row with this id. A row created while the name was not in use belongs to the next
     /// owner.
     pub fn period_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&OwnershipPeriod> {

@@ -10,6 +10,7 @@ use crate::acd::skill::SkillRule;
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
 use crate::number::E164;
+use crate::outbound::caller_id::CallerIdPool;
 use crate::outbound::dial_result::DialResult;
 use crate::time::TimeMs;
 
@@ -104,6 +105,9 @@ pub struct CampaignSpec {
     /// Restricts its calls to this trunk.
     pub trunk: Option<TrunkName>,
     pub caller_id: Option<String>,
+    /// Replaces `caller_id` unless it is empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub caller_ids: CallerIdPool,
     /// The name of the agent script.
     #[serde(rename = "guide")]
     pub agent_script: Option<String>,

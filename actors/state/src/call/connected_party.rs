@@ -230,7 +230,8 @@ impl State {
         let number = if is_rewritten && is_external_caller { &call.to } else { caller_number };
         let task = call.task.as_ref().filter(|_| call.transfers.is_empty() && forwarder.is_none());
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
-        let configured = campaign.and_then(|spec| spec.caller_id.clone());
+        let pooled = task.and_then(|task| task.caller_id).map(|number| number.to_string());
+        let configured = pooled.or_else(|| campaign?.caller_id.clone());
         let configured = configured.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
         let default_number = match trunk {
             Some((site, spec)) => site.outbound_caller_id(spec, number),

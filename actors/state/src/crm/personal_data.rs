@@ -23,6 +23,7 @@ use strowger_model::operations::event::{EventRow, Value};
 use strowger_model::operations::idempotency::IdempotencyRow;
 use strowger_model::operations::job::JobRow;
 use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::import_journal::{LeadChange, LeadJournalRow};
 use strowger_model::outbound::task::Task;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::recording::RecordingRow;
@@ -30,7 +31,7 @@ use strowger_model::security::access::AuditRow;
 use strowger_model::security::spending::SpendingRow;
 use strowger_model::site::Site;
 
-use crate::tables::acd::TASK;
+use crate::tables::acd::{LEAD_JOURNAL, TASK};
 use crate::tables::calls::{CDR, RECORDING};
 use crate::tables::crm::CASE;
 use crate::tables::{self, AnyTable, Context};
@@ -318,7 +319,7 @@ impl<'a> SubjectScanner<'a> {
         redact_word(current, &self.person.name).filter(|_| !self.is_out_of_scope).or(changed)
     }
 
-    fn is_customer(&self, id: &str) -> bool {
+    pub fn is_customer(&self, id: &str) -> bool {
         self.person.ids().any(|known| known.as_str() == id)
     }
 
@@ -439,6 +440,15 @@ impl<'a> SubjectScanner<'a> {
         }
         let is_changed = size(&row) != before;
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// Deletes a lead's previous row even if it only mentions the person, since an undo would bring that back.
+    pub(crate) fn scan_lead_journal(&self, ctx: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let concerns_person = decode_row::<LeadJournalRow>(value).is_some_and(|row| match &row.change {
+            LeadChange::Task(task) => self.scan_task(ctx, &encode_row(task)) != ErasureAction::Keep,
+            LeadChange::Dnc { .. } | LeadChange::Marked(_) => LEAD_JOURNAL.is_owned_by(self, ctx, &row),
+        });
+        if concerns_person { ErasureAction::Delete } else { ErasureAction::Keep }
     }
 
     /// Deletes an import journal entry about the person. If an entry overwrote the person's data with another

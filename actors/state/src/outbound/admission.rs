@@ -99,6 +99,11 @@ impl State {
         if let Some(alarm) = content.account.as_ref().and_then(|id| self.outbox_alarm(id)) {
             return Some(format!("{} ({CONNECTOR_DOWN})", alarm.what));
         }
+        let (pool, today) = (&site.campaign(name)?.caller_ids, site.tariff.periods(self.meta.now).day);
+        let calls_today = |number| self.calls_with_caller_id(&site.tenant, number, today);
+        if pool.numbers.first().is_some_and(|any| pool.select(*any, calls_today).is_none()) {
+            return Some(super::CALLER_IDS_CAPPED.to_owned());
+        }
         let refused = row.throttle.blocked.as_deref().filter(|_| content.is_agentless());
         self.bottleneck(content, row).or(refused).map(str::to_owned)
     }

@@ -3,7 +3,6 @@
 use strowger_model::ids::{CampaignName, ListId, TenantId};
 use strowger_model::outbound::list::{LeadList, LeadPartition};
 use strowger_model::outbound::task::Task;
-use strowger_model::security::ownership::NameKind;
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -28,11 +27,7 @@ impl State {
 
     /// False for a list or task created while its campaign's name belonged to another client or queue.
     pub fn is_current_generation(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
-        let period_at =
-            |id| self.sites.get(tenant)?.ownership_history.period_at(NameKind::Campaign, campaign.as_str(), id);
-        period_at(id)
-            .zip(period_at(u64::MAX))
-            .is_none_or(|(then, now)| then.generation == now.generation || then.ownership == now.ownership)
+        self.sites.get(tenant).is_none_or(|row| row.ownership_history.is_current_campaign(campaign, id))
     }
 
     pub fn list_of(&self, task: &Task) -> Option<&LeadList> {

@@ -13,8 +13,10 @@ use strowger_model::conversation::{ConversationRow, Message, MessageSender};
 use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TaskId, TenantId, TenantKey};
 use strowger_model::number::E164;
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
-use strowger_model::outbound::task::read_task;
-use strowger_model::site::CampaignSpec;
+use strowger_model::outbound::import_journal::LeadImport;
+use strowger_model::outbound::task::{OptOut, Task, read_task};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{CampaignSpec, Site};
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -24,6 +26,12 @@ impl State {
     pub fn crosses_blend_threshold(&self, key: &TenantKey<CampaignName>, sl_permille: Option<u64>) -> bool {
         let is_blended = self.campaigns.get(key).is_some_and(|row| row.is_blended);
         self.campaign_spec(key).is_some_and(|spec| spec.dialer.should_blend(is_blended, sl_permille) != is_blended)
+    }
+
+    /// The calls that all of a tenant's campaigns have started with a pooled caller ID on `day`.
+    pub fn calls_with_caller_id(&self, tenant: &TenantId, number: E164, day: u32) -> u32 {
+        let rows = self.campaigns.values().filter(|row| row.tenant == *tenant);
+        rows.filter_map(|row| row.caller_ids.get(&number)).map(|usage| usage.calls_on(day)).sum()
     }
 
     /// True while call blending has moved this agent from the campaign to inbound calls.
@@ -37,6 +45,22 @@ impl State {
         row.is_some_and(|row| row.is_blended) && queues.any(|queue| Some(queue) == spec.queue.as_ref())
     }
 }
+
+/// Whether a task's person may be contacted now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GateDecision {
+    /// Yes, at this number.
+    Due(E164),
+    InProgress,
+    /// Not yet: until when, if that is known, and why.
+    Wait(Option<TimeMs>, String),
+    Closed(String),
+    /// This DNC entry forbids it.
+    Listed(Box<OptOut>),
+}
+
+/// The gate as a read-only function. The composition root supplies it, because the engine depends on this crate.
+pub type ExplainTask = fn(&State, &dyn RowsRead, &Site, &Task) -> GateDecision;
 
 /// Campaign work on calls, deferred to the end of the current entry.
 #[derive(Debug, Default)]
@@ -55,6 +79,16 @@ pub struct PendingTaskCalls {
     pub records: usize,
     /// The next batch of a bulk operation on lead lists is due.
     pub sweeps_lists: bool,
+    /// Set while a batch of leads is being imported.
+    pub import: Option<ActiveImport>,
+}
+
+#[derive(Debug)]
+pub struct ActiveImport {
+    /// `None` if the batch cannot be undone.
+    pub import: Option<LeadImport>,
+    /// The leads that it has created or confirmed so far.
+    pub marked: Vec<(TaskId, Option<u64>)>,
 }
 
 /// True if a customer who was added to the campaign at `at` may not be added again yet.
@@ -78,6 +112,8 @@ impl State {
     }
 }
 
+pub const CALLER_IDS_CAPPED: &str = "every caller ID has reached `calls_per_caller_id` for today";
+
 /// The header that links a campaign message to its task.
 pub const TASK_HEADER: &str = "task";
 
@@ -85,7 +121,7 @@ impl State {
     /// The latest time at which a carrier may deliver a campaign message, capped at `limit`. `None` for other messages.
     pub fn delivery_deadline(
         &self,
-        rows: &dyn strowger_model::ports::RowsRead,
+        rows: &dyn RowsRead,
         row: &ConversationRow,
         message: &Message,
         limit: TimeMs,

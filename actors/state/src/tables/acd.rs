@@ -16,6 +16,7 @@ use strowger_model::limits;
 use strowger_model::outbound::attempt_log::{AttemptLogRow, week_prefix};
 use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::outbound::compliance::ComplianceRow;
+use strowger_model::outbound::import_journal::{LeadChange, LeadJournalRow};
 use strowger_model::outbound::list::{LeadList, ListKey};
 use strowger_model::outbound::personalisation::EMAIL;
 use strowger_model::outbound::task::{OptOut, Task, keys};
@@ -48,6 +49,7 @@ register! {
     OPT_OUT,
     COMPLIANCE,
     ATTEMPT_LOG,
+    LEAD_JOURNAL,
     STATS<StatsRow, TenantKey<counters::Subject>> in stats,
     INTERVAL,
     INTERVAL_OUTCOME,
@@ -268,6 +270,23 @@ pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
     on_restore: OnRestore::Rewind,
 };
 
+pub const LEAD_JOURNAL: Declaration<LeadJournalRow> = Declaration {
+    table: Table::LeadJournal,
+    level: 4,
+    contents: "Undo journals of lead imports: added DNC numbers, and the previous rows of changed leads",
+    key: Key::Disk(LeadJournalRow::key),
+    client: Client::Own(|ctx, row| ctx.campaign_client(&row.campaign)),
+    subject: Subject::Own(
+        journal_identity,
+        Erasure::Custom(|scanner, ctx, value| scanner.scan_lead_journal(ctx, value)),
+    ),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::IMPORT_UNDO_MS), |age, row| {
+        age.since(Some(&row.tenant), None, row.at)
+    }),
+    on_restore: OnRestore::Rewind,
+};
+
 pub const STATS: Declaration<StatsRow, TenantKey<counters::Subject>> = Declaration {
     table: Table::Stats,
     level: 1,
@@ -323,6 +342,15 @@ fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
     identity.emails.extend(address.cloned());
     identity.emails.extend_from_slice(&row.lead.emails);
     identity
+}
+
+fn journal_identity(ctx: &Context<'_>, row: &LeadJournalRow) -> SubjectIdentity {
+    let nobody = SubjectIdentity::new(&row.tenant, None);
+    match &row.change {
+        LeadChange::Dnc { number, .. } => nobody.with_numbers([number]),
+        LeadChange::Task(task) => task_identity(ctx, task),
+        LeadChange::Marked(_) => nobody,
+    }
 }
 
 /// The client of a statistics row, derived from its key: the tenant, the subject kind and the subject name.

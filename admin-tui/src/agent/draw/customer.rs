@@ -36,6 +36,12 @@ pub(super) fn rows(app: &App, columns: usize, theme: AgentTheme) -> Vec<Row> {
     if let Some(task) = &desk.tasks.task {
         rows.push(Row::Line(campaign_line(app, task), theme.strong()));
     }
+    if desk.tasks.dnc {
+        rows.push(Row::Line(format!(" ! {}", Text::DncWarning.localise(app.language)), theme.strong()));
+    }
+    if let Some(campaign) = &desk.tasks.open_in {
+        rows.push(Row::Line(format!(" {} {campaign}", Text::OpenLead.localise(app.language)), theme.strong()));
+    }
     rows.extend(secure_capture_row(app));
     let segmentation = desk.screen_pop.as_ref().map(|screen_pop| &screen_pop.segmentation);
     if let Some(offer) = segmentation.and_then(|segmentation| segmentation.offer.as_ref()) {

@@ -240,6 +240,9 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
                 customer_first,
                 timeout_ms: None,
             })?;
+            if let Some(warning) = outcome["warning"].as_str() {
+                eprintln!("warning: {}", crate::text::sanitise(warning));
+            }
             match outcome.get("call").and_then(Value::as_str) {
                 Some(call) if session.output == Output::Table => session.print(&format!("{call}\n")),
                 _ => session.print_outcome(&outcome),

@@ -1,4 +1,4 @@
-//! `strowger why CALL`: a one-sentence call summary and the routing decisions.
+//! `strowger why CALL`: a one-sentence call summary and the routing decisions. For a task, the contact gate's decision.
 
 use serde_json::Value;
 use strowger_api::ops;
@@ -12,6 +12,11 @@ use crate::text;
 /// Prints the call summary and each routing decision. Table output uses the detail view, because a list row has no room
 /// for the candidate agents.
 pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
+    if call.starts_with("task_") {
+        let decision = session.client.call(ops::task_decision(call).json())?;
+        let summary = text::sanitise(decision["summary"].as_str().unwrap_or_default());
+        return session.print_summary(&shape::TASK_DECISION, &decision, &format!("{summary}\n"));
+    }
     if session.output != Output::Table {
         return session.list(ops::call_routing_decisions(call), &shape::EXPLANATION);
     }

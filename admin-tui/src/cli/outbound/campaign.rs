@@ -37,6 +37,11 @@ pub enum CampaignVerb {
         /// Campaign name
         name: String,
     },
+    /// Show the calls and answer rate of each number in a campaign's caller ID pool
+    CallerIds {
+        /// Campaign name
+        name: String,
+    },
     #[command(flatten)]
     Edit(ObjectVerb),
 }
@@ -48,6 +53,11 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
         CampaignVerb::Compliance { name, daily } => {
             session.list(ops::campaign_compliance(&name).param("daily", daily), &shape::COMPLIANCE)
         }
+        CampaignVerb::CallerIds { name } => {
+            let pool = session.client.call(ops::campaign_show(&name))?.caller_ids;
+            let rows: Vec<Value> = pool.iter().map(|number| json!(number)).collect();
+            session.print(&render::list(session.output, &shape::CAMPAIGN_CALLER_ID, &rows))
+        }
         CampaignVerb::Results { name } => {
             let campaign = session.client.call(ops::campaign_show(&name))?;
             super::campaign_results::print(session, &campaign)
@@ -57,7 +67,7 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
 
 pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
     if let Some(fields) = campaign.as_object_mut().filter(|_| session.output != Output::Json) {
-        fields.retain(|name, _| name != "results");
+        fields.retain(|name, _| !["results", "caller_ids", "undo"].contains(&name.as_str()));
     }
     // In a table, each nested field gets a line of its own.
     for (field, prefix) in [("round", "rule_"), ("dialer", "")] {

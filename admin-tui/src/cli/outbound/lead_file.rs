@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use strowger_api::{LeadRequest, LeadTreatment, TaskLine};
-use strowger_formats::table::lead_status::{DncColumn, mentions_dnc, treatment_of};
+use strowger_formats::table::lead_status::{DncColumn, is_state_heading, is_zone_heading, mentions_dnc, treatment_of};
 use strowger_formats::table::{
     CellFormat, Column, Error, Field, Locale, Options, Row, Schema, Source, Table, cell, crm, fold,
 };
@@ -103,6 +103,9 @@ impl LeadFile {
             };
             if column.field.is_none() && matches!(dnc, DncColumn::Flag | DncColumn::Permission) {
                 column.field = Some("do_not_call".to_owned());
+            }
+            if column.field.is_none() && (is_zone_heading(&column.heading) || is_state_heading(&column.heading)) {
+                table.notes.push(format!("  {} -> time zone, for `local_hours`", column.heading));
             }
             let mut role = column.field.clone().unwrap_or_default();
             if variables.contains(&role)

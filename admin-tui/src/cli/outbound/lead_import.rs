@@ -47,6 +47,9 @@ pub struct ImportArgs {
     /// them
     #[arg(long, value_name = "TREATMENT", value_parser = parse_treatment)]
     pub doubtful: Option<LeadTreatment>,
+    /// Accept the rows of people who were erased, instead of rejecting them for review
+    #[arg(long)]
+    pub include_erased: bool,
 }
 
 fn parse_treatment(text: &str) -> Result<LeadTreatment, &'static str> {
@@ -90,6 +93,8 @@ struct Import<'a> {
     list: Option<&'a str>,
     /// Whether the cluster supports lead lists, which require feature level 3.
     has_lists: bool,
+    /// Ties the uploads together, so that they are undone as one import.
+    id: String,
     rules: StatusRules,
     total: TasksImported,
     rejects: Rejects,
@@ -125,6 +130,7 @@ pub(super) fn run(session: &Session, args: &ImportArgs, list: Option<(&str, Lead
         file: &file,
         list,
         has_lists,
+        id: format!("{}-{}", jiff::Timestamp::now(), std::process::id()),
         rules: args.status.iter().cloned().collect(),
         total: TasksImported::default(),
         rejects: Rejects::new(&args.table, &file.table),
@@ -245,6 +251,8 @@ impl Import<'_> {
                 recycle: self.args.recycle,
                 columns: self.file.headings(),
                 settings: preview.settings.clone(),
+                import: None,
+                include_erased: self.args.include_erased,
             };
             preview.bytes += serde_json::to_vec(&upload).map_or(0, |json| json.len());
             preview.uploads.push(upload);
@@ -278,6 +286,7 @@ impl Import<'_> {
         total.existing += result.existing;
         total.on_other_lists += result.on_other_lists;
         total.updated += result.updated;
+        total.shared += result.shared;
         total.reached += result.reached;
         total.finished += result.finished;
         total.dnc += result.dnc;
@@ -342,7 +351,14 @@ impl Import<'_> {
             Some(list) => ops::list_import(&self.args.campaign, list),
             None => ops::task_import(&self.args.campaign),
         };
-        let upload = TaskUpload { rows, recycle: self.args.recycle, columns: self.file.headings(), settings };
+        let upload = TaskUpload {
+            rows,
+            recycle: self.args.recycle,
+            columns: self.file.headings(),
+            settings,
+            import: Some(self.id.clone()),
+            include_erased: self.args.include_erased,
+        };
         table_import::send(self.session, &request, &upload)
     }
 
@@ -375,7 +391,7 @@ impl Import<'_> {
     }
 
     fn warn(&self) {
-        let TasksImported { reached, on_other_lists, .. } = self.total;
+        let TasksImported { reached, on_other_lists, shared, .. } = self.total;
         if self.warnings > limits::WARNINGS_SHOWN {
             note!("warning: {} rows have warnings in total", self.warnings);
         }
@@ -388,6 +404,11 @@ impl Import<'_> {
             note!(
                 "warning: people who already have an open lead outside this list are dialled from one \
                  list at a time (rows: {on_other_lists})"
+            );
+        }
+        if shared > 0 {
+            note!(
+                "note: accounts that share a number with another ID have their own leads, and are dialled one at a time (rows: {shared})"
             );
         }
         if !self.unknown.is_empty() {

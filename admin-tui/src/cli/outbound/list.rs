@@ -65,6 +65,14 @@ pub enum LeadListVerb {
         #[arg(long, value_delimiter = ',')]
         status: Vec<String>,
     },
+    /// Undo the latest import into a list: its new leads, statuses, corrections and DNC entries
+    Undo {
+        #[command(flatten)]
+        target: ListRef,
+        /// Skip the confirmation
+        #[arg(long)]
+        yes: bool,
+    },
     /// Export a list's leads with their columns and results to .xlsx or .csv
     Export {
         #[command(flatten)]
@@ -101,7 +109,7 @@ pub struct ListSettingsArgs {
     /// Lists with a higher priority are dialled first; a new list has 0
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub priority: Option<i32>,
-    /// When its open leads are closed, such as "2027-03-31 18:00", now or never
+    /// When its open leads are closed, except promised callbacks: a time such as "2027-03-31 18:00", now or never
     #[arg(long, value_name = "TIME")]
     pub expires: Option<String>,
 }
@@ -131,6 +139,7 @@ pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
         LeadListVerb::Recycle { target, result, outcome, status } => {
             recycle(session, &target, &RecycleRequest { results: result, outcomes: outcome, statuses: status })
         }
+        LeadListVerb::Undo { target, yes } => undo(session, &target, yes),
         LeadListVerb::Export { target, file, separator } => list_export::run(session, &target, &file, separator),
         LeadListVerb::Delete { target, yes } => delete(session, &target, yes),
     }
@@ -161,14 +170,34 @@ fn recycle(session: &Session, target: &ListRef, selection: &RecycleRequest) -> R
     session.print_summary(&shape::LEAD_LIST, &status, &format!("{} leads recycled\n", status["recycled"]))
 }
 
+fn undo(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) -> Result<Exit, Failure> {
+    confirm::require_deletion_confirmed(yes, &format!("Undo the latest import into list {}?", sanitise(list)))?;
+    let mut undo = session.client.call(ops::list_undo(campaign, list).json())?;
+    while undo["running"] == true {
+        std::thread::sleep(POLL_INTERVAL);
+        undo = table_import::send(session, &ops::campaign_show(campaign).cast::<Value, Value>(), &json!({}))?["undo"]
+            .take();
+    }
+    if undo["kept"] != 0 {
+        eprintln!(
+            "warning: {} leads and DNC entries stay as they are: another import or an opt-out has since changed or confirmed them",
+            undo["kept"]
+        );
+    }
+    let summary = format!(
+        "{} new leads removed, {} leads restored, {} DNC entries removed\n",
+        undo["removed"], undo["restored"], undo["dnc_removed"]
+    );
+    session.print_summary(&shape::LEAD_IMPORT_UNDO, &undo, &summary)
+}
+
 fn delete(session: &Session, ListRef { campaign, list }: &ListRef, yes: bool) -> Result<Exit, Failure> {
     let leads = session.client.call(ops::list_show(campaign, list))?.leads;
     let question = format!("Delete list {} with its {leads} leads?", sanitise(list));
     confirm::require_deletion_confirmed(yes, &question)?;
     let deleted = session.client.call(ops::list_delete(campaign, list).json())?;
     eprintln!(
-        "note: finished statuses and DNC marks from this list remain in effect. If they were wrong, import those rows again with \
-         --recycle, reopen other lists' leads with `strowger list recycle` and --status, and review `strowger dnc list`"
+        "note: promised callbacks, finished statuses and DNC marks from this list remain in effect. If the file was wrong, run `strowger list undo`"
     );
     match session.output {
         Output::Table if deleted["operation"].is_null() => session.print("done\n"),

@@ -82,7 +82,7 @@ fn row(task: Task) -> Value {
     let mut row = json!({
         "external_id": lead.external_id.trim_start(),
         "result": task.result,
-        "outcome": last.map(|attempt| &attempt.outcome),
+        "outcome": task.contact_outcome.as_ref().or(last.and_then(|attempt| attempt.outcome.as_ref())),
         "converted": if response.converted { "yes" } else { "no" },
         "attempts": task.attempts.len() + usize::from(response.sent_at.is_some()),
         "last_attempt_at": last.map(|attempt| &attempt.at).or(response.sent_at.as_ref()),

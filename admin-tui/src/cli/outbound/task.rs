@@ -134,9 +134,12 @@ pub struct AddArgs {
     /// Column of the lead, such as name=Ann; repeatable
     #[arg(long, value_name = "HEADING=VALUE", value_parser = parse_name_value)]
     pub column: Vec<(String, String)>,
-    /// Add it to a list even if the person's lead is finished
+    /// Add it even if the person's lead is finished
     #[arg(long)]
     pub recycle: bool,
+    /// Add a lead even if the person was erased
+    #[arg(long)]
+    pub include_erased: bool,
 }
 
 fn parse_name_value(text: &str) -> Result<(String, String), &'static str> {
@@ -244,6 +247,7 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
         list: args.list,
         lead: (lead != LeadRequest::default()).then_some(lead),
         recycle: args.recycle,
+        include_erased: args.include_erased,
     };
     if request.priority || request.list.is_some() || request.lead.is_some() {
         // Fail early on a node without lead lists, which would silently ignore these fields.

@@ -67,6 +67,8 @@ pub(super) fn grid(ctx: &ViewContext<'_>) -> Grid {
             (SearchKind::Transcript, _) => (english("transcript"), TargetKind::Cdr, &hit.id),
             (SearchKind::Conversation, _) => (english("conversation"), TargetKind::Conversation, &hit.id),
             (SearchKind::Case, _) => (english("case"), TargetKind::Case, &hit.id),
+            (SearchKind::Lead, Some(customer)) => (english("lead"), TargetKind::Customer, &customer.0),
+            (SearchKind::Lead, None) => (english("lead"), TargetKind::Historical, &hit.id),
         };
         let time = ctx.model.local_time(&hit.at);
         let cells = vec![

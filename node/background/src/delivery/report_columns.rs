@@ -116,6 +116,8 @@ pub fn cdr_columns() -> Vec<Column> {
         column("Call", "call", Kind::Text),
         column("Outcome", "outcome", Kind::Text),
         column("Script", "script", Kind::Text),
+        column("Trunk", "trunk", Kind::Text),
+        column("Trunk time (s)", "trunk_ms", Kind::ExactDuration),
     ]
 }
 

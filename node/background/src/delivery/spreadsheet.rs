@@ -21,6 +21,8 @@ pub enum Kind {
     Time,
     /// Milliseconds, shown in seconds.
     Duration,
+    /// Milliseconds, shown in seconds with three decimals.
+    ExactDuration,
     /// Per mille, shown as a percentage.
     Percentage,
     /// An integer.
@@ -66,6 +68,7 @@ impl Cell {
                 // Truncated to whole seconds, as in list views.
                 ms.map(|ms| Self::Number(number(ms / 1_000)))
             }
+            Kind::ExactDuration => value.as_u64().map(|ms| Self::Number(number(ms) / 1_000.0)),
             Kind::Percentage => value.as_u64().map(|permille| Self::Number(number(permille) / 10.0)),
             Kind::Number => value.as_u64().map(|count| Self::Number(number(count))),
         };
@@ -219,7 +222,7 @@ impl Excel {
             let width = match column.kind {
                 Kind::Time => 19.0,
                 Kind::Text | Kind::Any => 18.0,
-                Kind::Duration | Kind::Percentage | Kind::Number => 12.0,
+                Kind::Duration | Kind::ExactDuration | Kind::Percentage | Kind::Number => 12.0,
             };
             sheet.set_column_width(index, width)?;
             sheet.write_string_with_format(0, index, &column.title, &bold)?;

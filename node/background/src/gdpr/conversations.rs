@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_model::conversation::{Attachment, ConversationRow, Message, MessageId, read, reply_text};
+use strowger_model::conversation::{Attachment, ConversationRow, Message, MessageContent, MessageId, read, reply_text};
 use strowger_model::ids::AttachmentId;
 use strowger_model::ports::RowsRead;
 use strowger_service::{NodeContext, view};
 use strowger_state::crm::participant::Participation;
+use strowger_state::crm::personal_data::SubjectScanner;
 
 /// The messages disclosed to the customer. Side threads include only our own messages, without their recipients.
 pub(crate) fn messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
@@ -19,6 +20,14 @@ pub(crate) fn messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> 
         }
         message
     })
+}
+
+/// True for a case action's message to somebody else, such as a technician. It is linked to the customer only so that
+/// their erasure reaches it.
+pub(crate) fn is_staff_notice(rows: &dyn RowsRead, row: &ConversationRow, scanner: &SubjectScanner<'_>) -> bool {
+    let first = read::message(rows, MessageId { conversation: row.id, seq: 1 });
+    first.is_some_and(|message| message.content.headers.contains_key(MessageContent::THIRD_PARTY_HEADER))
+        && row.customer.as_ref().is_some_and(|id| scanner.is_customer(id.as_str()))
 }
 
 /// The files of the messages that [`messages`] leaves out.

@@ -209,7 +209,8 @@ impl<'a> Exporter<'a> {
     fn new(context: &'a NodeContext, subject: &'a Subject, handle: Handle) -> Self {
         let (rows, scanner) = (context.cluster.rows(), subject.scanner());
         let candidates = subject.rows(&*rows, &context.analytics);
-        let conversations = conversations_of(&candidates, &scanner);
+        let mut conversations = conversations_of(&candidates, &scanner);
+        conversations.retain(|row| !conversations::is_staff_notice(&*rows, row, &scanner));
         let cases = conversations.iter().filter_map(|row| read::anonymous_case(&*rows, row));
         let mut matches: BTreeSet<RowRef> = cases.map(|case| (Table::Case, case_key(&case.tenant, case.id))).collect();
         for table in Table::ALL.into_iter().filter(|table| section_of(*table).is_some()) {

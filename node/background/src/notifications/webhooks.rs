@@ -96,7 +96,7 @@ impl Queue for WebhookQueue {
                 JobKind::Webhook,
                 &self.id.target,
                 alarm,
-                "check the receiver; delivery is retried automatically",
+                "check the receiver; delivery is retried automatically. If it refuses one event, which holds up the later ones, find that with `strowger job list` and skip it with `strowger job discard ID`",
             )
         }
     }

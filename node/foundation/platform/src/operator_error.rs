@@ -253,6 +253,10 @@ pub mod code {
     pub const CAMPAIGN_IDLE: &str = "SW0702";
     /// Customers or DNC entries have phone numbers that cannot exist.
     pub const IMPOSSIBLE_NUMBERS: &str = "SW0703";
+    /// A predictive campaign's abandon rate is above its limit.
+    pub const ABANDON_LIMIT_EXCEEDED: &str = "SW0704";
+    /// A lead list is held after a run of invalid numbers.
+    pub const LIST_HELD: &str = "SW0705";
 
     /// A node is down.
     pub const NODE_DOWN: &str = "SW0614";

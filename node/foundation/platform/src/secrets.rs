@@ -39,6 +39,8 @@ const NONCE_BYTES: usize = 24;
 /// The AEAD associated data for call leg checkpoints. It is a constant instead of a row key, because a new call has no
 /// row yet.
 const CHECKPOINT: &[u8] = b"checkpoint of a leg";
+/// The associated data of DTMF that is sent by API.
+const DTMF: &[u8] = b"dtmf";
 /// Key derivation contexts, one per purpose.
 const SEAL_CONTEXT: &str = "strowger 2026 seal of secrets";
 const TOKEN_CONTEXT: &str = "strowger 2026 admin token";
@@ -257,6 +259,14 @@ impl Vault {
     /// Opens a sealed checkpoint. `None` if it was not sealed.
     pub fn open_checkpoint(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         open_with(&self.seal, CHECKPOINT, sealed)
+    }
+
+    pub fn seal_dtmf(&self, digits: &str) -> Vec<u8> {
+        seal_with(&self.seal, DTMF, digits.as_bytes())
+    }
+
+    pub fn open_dtmf(&self, sealed: &[u8]) -> Option<String> {
+        String::from_utf8(open_with(&self.seal, DTMF, sealed)?).ok()
     }
 
     /// Compares `presented` with the admin token after this many renewals, in constant time.

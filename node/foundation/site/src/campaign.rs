@@ -3,7 +3,7 @@
 use jiff::tz::TimeZone;
 use strowger_model::crm::formula::Formula;
 use strowger_model::ids::{AgentId, TrunkName};
-use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
+use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, CALLER_IDS, TASK_TEXT_BYTES};
 use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::site::{CampaignSpec, Retry, Site};
 use strowger_model::time::TimeMs;
@@ -232,6 +232,39 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
          a bare extension or the call has no agent",
         |campaign| bind::caller_id(&mut campaign.caller_id),
     ).since(1),
+    CampaignKey::texts(
+        "caller_ids",
+        "[\"+4930123450\"]",
+        "a [pool](../supervisors/caller-ids.md) of up to 100 of your own numbers in international format; replaces `caller_id`",
+        |reader, campaign, texts| {
+            for text in texts {
+                let number = reader.external_caller_id(text.clone())?.parse();
+                let number = number.map_err(|_| invalid_value(&text, "in international format", "use a number such as +4930123450"))?;
+                let pool = &mut campaign.caller_ids.numbers;
+                check_limit(pool.len(), CALLER_IDS, "caller IDs", &text.location)?;
+                if !pool.contains(&number) {
+                    pool.push(number);
+                }
+            }
+            Ok(())
+        },
+    ).since(4)
+    .display_with(|campaign| display::list(&campaign.caller_ids.numbers)),
+    CampaignKey::enumeration(
+        "caller_id_selection",
+        "\"area_code\"",
+        "`rotation`: the number with the fewest calls today. `area_code`: one in the callee's area first",
+        |campaign| &mut campaign.caller_ids.selection,
+    ).since(4)
+    .requires("caller_ids"),
+    CampaignKey::number(
+        "calls_per_caller_id",
+        "80",
+        1..=1_000_000,
+        "daily cap on the calls with each number of `caller_ids`, counted across campaigns; unlimited by default",
+        |campaign| &mut campaign.caller_ids.calls_per_day,
+    ).since(4)
+    .requires("caller_ids"),
     CampaignKey::bound(
         "script",
         "\"order\"",

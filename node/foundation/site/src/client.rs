@@ -133,9 +133,23 @@ impl SiteReader<'_> {
             let next = format!("use at most {} characters on one line", limits::NAME_CHARS_MAX);
             return Err(value_error("the title cannot be displayed on phones", next, name.location));
         }
+        if section.key_location("sl_s").is_none() {
+            self.default_thresholds.push(name.value.clone());
+        }
         let clients = &mut self.parsed.site.clients;
         check_limit(clients.len(), limits::CLIENTS_MAX, "clients", &name.location)?;
         insert_unique(clients, "client", &name, spec)
+    }
+
+    /// Gives each client without a service level threshold that of its queues, so that statements match the statistics.
+    pub(super) fn inherit_thresholds(&mut self) {
+        let site = &mut self.parsed.site;
+        for name in std::mem::take(&mut self.default_thresholds) {
+            if let Some(client) = site.clients.get_mut(&ClientName::from(name)) {
+                let queues = client.queues.iter().filter_map(|queue| site.queues.get(queue));
+                client.sla.sl_ms = queues.map(|queue| queue.sl_ms).min().unwrap_or(client.sla.sl_ms);
+            }
+        }
     }
 
     pub(super) fn client_named(&self, text: &Located<String>) -> Result<ClientName, OperatorError> {

@@ -164,6 +164,7 @@ macro_rules! impl_enum_field {
 
 // A new enum needs `ALL`, `as_str` and an entry here.
 impl_enum_field!(
+    strowger_model::outbound::caller_id::CallerIdSelection,
     DiallingMode,
     FailedTransfer,
     Formula,

@@ -4,14 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use strowger_formats::table::lead_status::{is_state_heading, is_zone_heading};
 use strowger_formats::table::{cell, fold};
 
 use crate::phones::time_zone::Zone;
-
-const ZONE_HEADINGS: &str =
-    "tz timezonename tzname gmtoffsetnow gmtoffset utcoffset tzoffset zeitzone zonahoraria 时区";
-const STATE_HEADINGS: &str = "state st statecode statename province prov provincecode stateprovince stateorprovince homestate \
-    addressstate mailingstate mailingstateprovince billingstate billingstateprovince";
 
 /// North American time zones, as `(IANA name, normalised aliases, states and provinces at least partly in the zone)`.
 const REGIONS: &[(&str, &str, &str)] = &[
@@ -73,14 +69,13 @@ impl LeadZones {
     ) -> (Vec<String>, Vec<String>) {
         let (mut groups, mut warnings) = (Vec::<BTreeSet<String>>::new(), Vec::new());
         for (heading, text) in columns {
-            let name = fold(heading);
-            let zones = if name.ends_with("timezone") || list_contains(ZONE_HEADINGS, &name) {
+            let zones = if is_zone_heading(heading) {
                 // Treat a zero offset as unset, since 0.00 is VICIdial's default.
                 if text.chars().all(|char| "0.,+- ".contains(char)) {
                     continue;
                 }
                 self.zone(text.trim(), is_nanp, now)
-            } else if is_nanp && list_contains(STATE_HEADINGS, &name) {
+            } else if is_nanp && is_state_heading(heading) {
                 let state = fold(text.trim_start_matches("US-").trim_start_matches("CA-"));
                 self.regions(|_, _, states| list_contains(states, &state))
             } else {

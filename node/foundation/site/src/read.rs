@@ -321,6 +321,8 @@ pub(super) struct SiteReader<'a> {
     pub(super) priced_outcomes: Vec<Located<String>>,
     /// Agent scripts with their owning clients.
     pub(super) script_owners: Vec<(String, Located<String>)>,
+    /// Clients that set no `sl_s`.
+    pub(super) default_thresholds: Vec<String>,
 }
 
 /// Reads a whole site, continuing past errors. A misspelt section name is reported alone, without the unknown-reference
@@ -389,6 +391,7 @@ pub(super) fn read_site(
         pop_urls: Vec::new(),
         priced_outcomes: Vec::new(),
         script_owners: Vec::new(),
+        default_thresholds: Vec::new(),
     };
     let result = reader.read_global_sections(cluster, tenant, &location);
     reader.errors.add_section_result("tenant", None, result);
@@ -473,6 +476,7 @@ pub(super) fn read_site(
         .chain([reader.check_scripts(), reader.check_priced_outcomes().and_then(|()| reader.resolve_client_content())]);
     let failures = checks.filter_map(Result::err);
     failures.for_each(|error| reader.errors.add(error));
+    reader.inherit_thresholds();
     reader.read_sections("codes", codes, SiteReader::codes);
     reader.read_sections("page", pages, SiteReader::paging_group);
     reader.resolve_night_modes(&night_modes);

@@ -36,6 +36,9 @@ pub struct NewCall {
 pub struct CallResult {
     /// Call id.
     pub call: CallId,
+    /// Set if the dialled person is on the DNC list. The call is placed nonetheless.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// A blind or attended transfer.

@@ -84,6 +84,12 @@ pub struct Campaign {
     /// Conversions, survey answers, delivery and AMD.
     #[serde(default)]
     pub results: super::CampaignResults,
+    /// The numbers of its caller ID pool.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub caller_ids: Vec<CampaignCallerId>,
+    /// Its running or latest undo of a lead import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<super::LeadImportUndo>,
 }
 
 /// A run of a campaign's selection formula over all customers.
@@ -187,6 +193,9 @@ pub struct Task {
     /// The last dial result, or `new`, `sent`, `finished`, `expired`, `dropped` or `dnc`.
     #[serde(default)]
     pub result: String,
+    /// The outcome of the returned call, manual call or conversation that closed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact_outcome: Option<String>,
     /// Its list, columns and alternate numbers; `null` for a plain task.
     #[serde(default)]
     pub lead: Option<super::TaskLead>,
@@ -258,9 +267,12 @@ pub struct CreateTaskRequest {
     /// Its lead data.
     #[serde(default)]
     pub lead: Option<super::LeadRequest>,
-    /// Adds it to a list even if the person's lead is finished.
+    /// Adds it even if the person's lead is finished.
     #[serde(default)]
     pub recycle: bool,
+    /// Adds a lead even if the person was erased.
+    #[serde(default)]
+    pub include_erased: bool,
 }
 
 /// A request to reschedule a task.
@@ -300,6 +312,12 @@ pub struct TaskUpload {
     /// Applied to the list before any row is added.
     #[serde(default)]
     pub settings: Option<super::LeadListEdit>,
+    /// Consecutive uploads to a list with the same value are undone together. By default, each is undone on its own.
+    #[serde(default)]
+    pub import: Option<String>,
+    /// Accepts the rows of erased people, which are otherwise rejected for review.
+    #[serde(default)]
+    pub include_erased: bool,
 }
 
 /// The uploads of an import to preview.
@@ -379,6 +397,9 @@ pub struct TasksImported {
     /// Rows that are marked do-not-call, or on the DNC list.
     #[serde(default)]
     pub dnc: u64,
+    /// The subset of `made` that shares its number with a lead that has another ID.
+    #[serde(default)]
+    pub shared: u64,
     /// Accepted lines with a number that is not dialled, or an ambiguous ID.
     #[serde(default)]
     pub warnings: Vec<CustomerReject>,
@@ -423,8 +444,12 @@ pub struct DeskTasks {
     pub callers_first: u64,
     /// The current call's task, including while the agent's phone is ringing.
     pub task: Option<DeskTask>,
-    /// The lead that the current call was made to, also after a transfer.
+    /// The lead that the current call was made to, also after a transfer. In any other call, the person's open lead.
     pub lead: Option<DeskCampaignLead>,
+    /// The title of that lead's campaign, if the call was not placed for it.
+    pub open_in: Option<String>,
+    /// True if the agent is calling a person who is on the DNC list.
+    pub dnc: bool,
 }
 
 /// A campaign's lead on the agent desktop.
@@ -478,4 +503,30 @@ pub struct DeskTask {
     pub attempts: Vec<TaskAttempt>,
     /// The offer of the task's A/B variant.
     pub offer: Option<String>,
+}
+
+/// A campaign's calls with one number of its caller ID pool.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct CampaignCallerId {
+    /// The caller ID.
+    pub caller_id: String,
+    /// Today's calls of all campaigns, which `calls_per_caller_id` limits.
+    pub calls_today: u64,
+    /// This campaign's ended calls.
+    pub dialled: u64,
+    /// Those that a person or a machine answered.
+    pub answered: u64,
+    /// `answered` as a percentage of `dialled`; `null` before the first call.
+    pub answer_percent: Option<f64>,
+}
+
+/// Whether a task's person may be contacted now.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct TaskDecision {
+    /// `due`, `in_progress`, `wait`, `closed` or `dnc`.
+    pub decision: String,
+    /// The decision and its reason, in one sentence.
+    pub summary: String,
+    /// When a waiting task is checked again, if that is known.
+    pub until: Option<Timestamp>,
 }

@@ -126,3 +126,22 @@ pub struct TaskLead {
     /// The non-empty cells of its row, by heading.
     pub columns: BTreeMap<String, String>,
 }
+
+/// The progress of undoing a lead import.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct LeadImportUndo {
+    /// The list that was imported into.
+    pub list: String,
+    /// When the import began.
+    pub imported_at: Timestamp,
+    /// False once the undo is complete.
+    pub running: bool,
+    /// New leads that were taken off the list.
+    pub removed: u64,
+    /// Existing leads that got their status, numbers and columns back.
+    pub restored: u64,
+    /// DNC entries that were removed.
+    pub dnc_removed: u64,
+    /// Leads and DNC entries that stay, because another import or an opt-out has since changed or confirmed them.
+    pub kept: u64,
+}

@@ -99,9 +99,9 @@ pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
 pub use self::campaigns::{
-    Campaign, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign, DeskCampaignLead, DeskTask,
-    DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine, TaskPage, TaskPreview,
-    TaskUpload, TasksImported,
+    Campaign, CampaignCallerId, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign,
+    DeskCampaignLead, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskDecision, TaskEdit,
+    TaskLine, TaskPage, TaskPreview, TaskUpload, TasksImported,
 };
 pub use self::cases::{
     Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
@@ -147,7 +147,9 @@ pub use self::import_runs::{ImportRun, SkippedRow};
 pub use self::import_validation::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
-pub use self::lead_lists::{LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead};
+pub use self::lead_lists::{
+    LeadImportUndo, LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead,
+};
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, QueueMembership, Registration};
 pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
@@ -243,6 +245,9 @@ pub struct Cdr {
     pub total_wait_ms: u64,
     /// From the answer to the end.
     pub talk_ms: u64,
+    /// The time connected on `trunk`, including IVR, queue and hold time. This is what the carrier bills.
+    #[serde(default)]
+    pub trunk_ms: u64,
     /// Agent wrap-up time so far.
     #[serde(default)]
     pub wrap_ms: u64,
@@ -1009,6 +1014,9 @@ pub struct CommandOutcome {
     /// True if the change is deferred until the agent's call or wrap-up ends; otherwise omitted.
     #[serde(rename = "later", default, skip_serializing_if = "std::ops::Not::not")]
     pub deferred: bool,
+    /// Set if the dialled person is on the DNC list. The call is placed nonetheless.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// An error; its code has a page in `docs/errors`.

@@ -19,16 +19,19 @@ pub enum SearchKind {
     Case,
     /// The transcript of a recording.
     Transcript,
+    /// A campaign's lead.
+    Lead,
 }
 
 impl SearchKind {
     /// Every kind, with its name.
-    pub const ALL: [(Self, &'static str); 5] = [
+    pub const ALL: [(Self, &'static str); 6] = [
         (Self::Call, "call"),
         (Self::Note, "note"),
         (Self::Conversation, "conversation"),
         (Self::Case, "case"),
         (Self::Transcript, "transcript"),
+        (Self::Lead, "lead"),
     ];
 }
 
@@ -37,7 +40,7 @@ impl SearchKind {
 pub struct SearchHit {
     /// What was found.
     pub kind: SearchKind,
-    /// The id of the call, conversation, case, recording or contact.
+    /// The id of the call, conversation, case, recording, contact or task.
     pub id: String,
     /// The end of a call; otherwise the start.
     pub at: Timestamp,

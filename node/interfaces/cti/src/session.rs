@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use strowger_api as api;
 use strowger_api::ops::{self, Operation};
-use strowger_model::ids::Extension;
 use strowger_model::security::access::Author;
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::ApiError;
-use strowger_service::security::access_scope::{AccessScope, ScopedResource};
+use strowger_service::reader::Reader;
+use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::login;
 use strowger_service::security::principal::{Principal, unauthorized, with_principal};
 use tokio::sync::broadcast;
@@ -99,21 +99,19 @@ impl Session {
         self.cti.context.principal_for(self.author).ok_or_else(|| unauthorized(REVOKED))
     }
 
+    pub(crate) fn reader(&self) -> Result<Reader, ApiError> {
+        Ok(Reader::for_principal(Arc::clone(&self.cti.context), self.principal()?))
+    }
+
     /// Applies the same role and quota checks as the given REST operation.
-    pub(crate) fn authorize(&self, operation: &Operation) -> Result<Principal, ApiError> {
-        let principal = self.principal()?;
-        self.cti.context.permit(&principal, route(operation), &[])?;
-        Ok(principal)
+    pub(crate) fn authorize(&self, operation: &Operation) -> Result<Reader, ApiError> {
+        let reader = self.reader()?;
+        self.cti.context.permit(&reader, route(operation), &[])?;
+        Ok(reader)
     }
 
     pub(crate) fn can_see_extension(&self, number: &str) -> bool {
-        let Ok(principal) = self.principal() else {
-            return false;
-        };
-        let is_hot_desk = self.cti.context.is_own_hot_desk(&principal, number);
-        let state = self.cti.context.state.read();
-        let exists = state.sites.values().any(|row| row.site.extensions.contains_key(&Extension::from(number)));
-        exists && (is_hot_desk || principal.scope.can_view(&state, ScopedResource::Extension(number)))
+        self.reader().is_ok_and(|reader| reader.can_use_extension(number))
     }
 
     /// False if an agent token names another party's leg, since the command would silently substitute the agent as the

@@ -91,6 +91,8 @@ impl ApiError {
             }
             Rejection::List(error) => {
                 let next = match error {
+                    ListError::NothingToUndo(_) => "an import can be undone within 30 days",
+                    ListError::Undoing(_) => "try again in a moment",
                     ListError::Expired(_) => "extend it with `strowger list set --expires`, or use another list",
                     ListError::Busy(_) => "wait until `strowger list show` reports no operation in progress",
                     ListError::TooManyLists => "delete a list, or import into an existing one",

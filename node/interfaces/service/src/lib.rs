@@ -72,6 +72,8 @@ use crate::security::access_scope::AccessScope;
 pub trait NodeFacade: Send + Sync + 'static {
     /// The engine's lead import function, used for previews.
     fn import_leads(&self) -> ImportLeads;
+    /// The engine's contact gate, used to explain its decisions.
+    fn explain_task(&self) -> strowger_state::outbound::ExplainTask;
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
     fn rtp_ports_in_use(&self) -> u64;

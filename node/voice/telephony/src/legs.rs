@@ -740,6 +740,10 @@ impl Legs for NodeLegs {
         dtmf::send(&self.shared, leg, digit, duration_ms);
     }
 
+    fn open_dtmf(&self, sealed: &[u8]) -> Option<String> {
+        self.shared.vault.open_dtmf(sealed)
+    }
+
     fn inject_dtmf(&self, leg: LegId, digit: DtmfDigit, duration_ms: u32) {
         dtmf::inject(&self.shared, leg, digit, duration_ms);
     }

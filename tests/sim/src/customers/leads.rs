@@ -122,8 +122,7 @@ impl World {
                 self.record_violation("forbidden-call", format!("{} dials {} {reason}", cdr.call, cdr.to));
             }
         }
-        let outage = state.trunk_outage(&(tenant(), "out".into()));
-        if outage.is_some_and(|open| open.run_status.is_some()) {
+        if state.breakers.values().any(|row| row.run_status().is_some()) {
             self.oracle.leads.invalid.clear();
         }
         let paused = state.lead_lists.values().filter(|list| list.is_paused).map(|list| (list.id, list.revision));

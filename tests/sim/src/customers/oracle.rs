@@ -178,8 +178,7 @@ impl Oracle {
         }
         // When the breaker opens because many calls in a row had the same status, those calls are refunded whatever
         // that status was.
-        let outage = state.trunk_outage(&(tenant(), "out".into()));
-        if outage.is_some_and(|open| open.run_status.is_some()) {
+        if state.breakers.values().any(|row| row.run_status().is_some()) {
             self.attempts.clear();
         }
         for row in state.campaigns.values() {

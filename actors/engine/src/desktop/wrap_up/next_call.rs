@@ -52,7 +52,15 @@ impl Engine {
     pub(crate) fn write_next_call(&mut self, rows: &mut dyn Rows, tenant: &TenantId, next: NextCall) {
         match next {
             NextCall::New(planned) => {
-                self.add_planned_task(rows, tenant, planned);
+                let agreed = planned.agreed_callback();
+                let added = self.add_planned_task(rows, tenant, planned);
+                // The person's open task takes the agreed time, or the dialer would call them earlier.
+                if self.has_level(4)
+                    && let Some(task) =
+                        read_task(rows, tenant, added.id).filter(|task| task.case.is_none() && !added.is_new)
+                {
+                    self.reschedule_task(rows, &task, agreed);
+                }
             }
             NextCall::Reschedule { task, at, agent, reason } => {
                 // Re-read the task, since writing the call's case may have changed it.

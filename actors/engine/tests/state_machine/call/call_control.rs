@@ -194,7 +194,7 @@ fn dtmf_goes_to_the_connected_remote_party() {
     let send = |agent: Option<&str>| Action::SendDtmf {
         call,
         leg: None,
-        sequence: DtmfSequence { digits: "1w".repeat(32), duration_ms: 100, is_received: false },
+        sequence: DtmfSequence { digits: "1w".repeat(32), duration_ms: 100, ..DtmfSequence::default() },
         agent: agent.map(AgentId::from),
     };
     assert_eq!(world.act(send(None)), control_rejection(ControlError::NoDtmfLeg));
@@ -262,7 +262,7 @@ fn sent_digits_stay_out_of_events_and_diagnostics() {
     let call = place_call(&mut world, click_to_dial());
     answer_last_leg(&mut world, call);
     answer_last_leg(&mut world, call);
-    let sequence = DtmfSequence { digits: "47*11".to_owned(), duration_ms: 100, is_received: false };
+    let sequence = DtmfSequence { digits: "47*11".to_owned(), duration_ms: 100, ..DtmfSequence::default() };
     assert_eq!(world.act(Action::SendDtmf { call, leg: None, sequence, agent: None }), Reply::Done);
     let row = world.row(call);
     world.caller_hangs_up(call);

@@ -8,6 +8,7 @@ use strowger_model::conversation::{ConversationRow, MessageId, read};
 use strowger_model::crm::ownership::own_emails;
 use strowger_model::crm::{Case, Customer, Interaction, Record, lead};
 use strowger_model::number::E164;
+use strowger_model::outbound::task::Task;
 use strowger_model::ports::RowsRead;
 use strowger_model::recording::RecordingRow;
 use strowger_model::statistics::counted_event::DrillDownStat;
@@ -38,6 +39,11 @@ pub fn case_texts(row: &Case, number: Option<E164>) -> Vec<String> {
     let notes = row.notes.iter().map(|note| &note.text);
     let texts = [&row.content.subject].into_iter().chain(notes).chain(row.content.fields.values());
     texts.cloned().chain(number.map(|number| number.to_string())).collect()
+}
+
+/// A lead's name and the client's own ID.
+pub fn lead_texts(row: &Task) -> Vec<String> {
+    [&row.lead.name, &row.lead.external_id].into_iter().filter(|text| !text.is_empty()).cloned().collect()
 }
 
 /// One text per speaker, so that a phrase may span a pause.
@@ -153,6 +159,10 @@ impl Document {
             self.add(Field::HasNote, "");
             self.add_text(Zone::Text, &row.note);
         }
+    }
+
+    pub(super) fn add_lead(&mut self, row: &Task) {
+        self.add_texts(&lead_texts(row));
     }
 
     pub(super) fn add_record(&mut self, row: &Record) {

@@ -13,7 +13,7 @@ mod subjects;
 mod terms;
 mod update;
 
-pub use self::documents::{call_notes, case_texts, conversation_texts, transcript_texts};
+pub use self::documents::{call_notes, case_texts, conversation_texts, lead_texts, transcript_texts};
 pub use self::lookup::SearchIndex;
 pub(crate) use self::purge::Purge;
 pub use self::store::Collection;

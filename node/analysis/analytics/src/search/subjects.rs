@@ -179,6 +179,8 @@ fn add_searchable(document: &mut Document, row: &dyn Any) {
         document.add_contact(row);
     } else if let Some(row) = row.downcast_ref() {
         document.add_record(row);
+    } else if let Some(row) = row.downcast_ref() {
+        document.add_lead(row);
     }
 }
 

@@ -33,6 +33,17 @@ const DNC_STANDALONE: &str =
 const NO_CONSENT: &str =
     "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
 
+/// Values of a DNC flag that clear a number, besides a plain no. `n` is also MySQL's `\N`.
+const NOT_LISTED: &str = "n f ok clean clear cleared callable allow allowed pass passed good safe valid nomatch notfound \
+    notlisted unlisted notregistered unregistered nondnc nodnc notdnc notondnc notonlist notondnclist 00 00000000";
+
+/// Values of a DNC flag that list a number, besides a plain yes, a date and a DNC phrase.
+const LISTED: &str = "t on set listed registered match matched hit flagged blocked federal national state internal";
+
+/// Headings of a DNC flag that contain no DNC phrase.
+const REGISTER_HEADINGS: &str =
+    "tpsregistered ctpsregistered tpsflag tpsstatus tpsmatch ontps istps donotsolicit nosolicit";
+
 /// Headings of a flag that permits calls.
 const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls";
 
@@ -88,7 +99,7 @@ pub fn treatment_of(status: &str) -> Option<LeadTreatment> {
 /// How a column can flag its row as do-not-call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DncColumn {
-    /// A DNC flag: any value but a clear no sets it.
+    /// A DNC flag. A value that is neither a clear yes nor a clear no flags the row for review.
     Flag,
     /// A permission to call: a clear no means DNC.
     Permission,
@@ -112,7 +123,9 @@ impl DncColumn {
     pub fn from_heading(heading: &str) -> Self {
         let folded = fold(heading);
         let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
-        let is_dnc = dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_STANDALONE, &folded);
+        let is_dnc = dnc_phrases().any(|phrase| folded.contains(phrase))
+            || is_in(DNC_STANDALONE, &folded)
+            || has_any(REGISTER_HEADINGS);
         let is_risk = mentions_dnc(heading)
             || has_any("litigat litigious complainer revoked noconsent consentwithdrawn tcparisk");
         let is_detail = has_any("date time url text language source note proof check scrub")
@@ -144,9 +157,7 @@ impl DncColumn {
     /// True if this cell flags its row as DNC.
     pub fn is_marked(self, text: &str) -> bool {
         match self {
-            Self::Flag => {
-                crm::is_flagged(text) && !is_in("f ok clean clear callable notlisted 00 00000000", &fold(text))
-            }
+            Self::Flag => parse_flag(text) == Some(true),
             Self::Permission => cell::parse_bool(text) == Some(false) || mentions_dnc(text),
             Self::Notes => mentions_dnc(text),
             Self::Name => is_dnc_phrase(&fold(text)) || mark_in(text, false) == Some(Mark::Dnc),
@@ -167,7 +178,8 @@ impl DncColumn {
         };
         let what = match self {
             Self::Consent if lacks_consent() => "no consent",
-            Self::Risk if Self::Flag.is_marked(text) => "compliance risk",
+            Self::Flag if parse_flag(text).is_none() => "unknown do-not-call value",
+            Self::Risk if parse_flag(text) != Some(false) => "compliance risk",
             Self::Notes | Self::Permission | Self::Name | Self::Other
                 if mark_in(text, self == Self::Notes).is_some() =>
             {
@@ -177,6 +189,34 @@ impl DncColumn {
         };
         Some(format!("{what}: column \"{heading:.40}\" has \"{text:.80}\""))
     }
+}
+
+/// Whether a DNC flag lists its row; `None` for an unknown value.
+fn parse_flag(text: &str) -> Option<bool> {
+    let folded = fold(text);
+    // The date of the request. Access and Visual Basic write true as -1.
+    let is_date = folded.bytes().filter(u8::is_ascii_digit).count() >= 4 && folded.contains(['1', '2']);
+    let is_listed =
+        || is_date || text.trim() == "-1" || is_in(LISTED, &folded) || treatment_of(text) == Some(LeadTreatment::Dnc);
+    let is_clear = cell::is_placeholder(text) || is_in(NOT_LISTED, &folded);
+    cell::parse_bool(text).or_else(|| if is_clear { Some(false) } else { is_listed().then_some(true) })
+}
+
+/// Headings of a time zone or UTC offset, besides those that end with "timezone".
+const ZONE_HEADINGS: &str =
+    "tz timezonename tzname gmtoffsetnow gmtoffset utcoffset tzoffset zeitzone zonahoraria 时区";
+const STATE_HEADINGS: &str = "state st statecode statename province prov provincecode stateprovince stateorprovince homestate \
+    addressstate mailingstate mailingstateprovince billingstate billingstateprovince";
+
+/// True for a column that gives a lead's time zone.
+pub fn is_zone_heading(heading: &str) -> bool {
+    let folded = crate::table::fold(heading);
+    folded.ends_with("timezone") || is_in(ZONE_HEADINGS, &folded)
+}
+
+/// True for a column with a state or province, which gives the time zone of a North American lead.
+pub fn is_state_heading(heading: &str) -> bool {
+    is_in(STATE_HEADINGS, &crate::table::fold(heading))
 }
 
 #[cfg(test)]
@@ -214,6 +254,23 @@ mod tests {
             let column = DncColumn::from_heading(heading);
             assert!(!column.is_marked(text), "{heading}: {text}");
             assert_eq!(column.review_reason(heading, text).is_some(), expected, "{heading}: {text}");
+        }
+    }
+
+    #[test]
+    fn dnc_flag_is_set_clear_or_doubtful() {
+        for (values, expected) in [
+            ("Y|1|-1|Federal DNC|Registered|2026-03-01|3 Mar 2026|opt-out", Some(true)),
+            ("N||Clean|Not listed|Not on DNC|Non-DNC|Not Registered|Passed|\\N|0000-00-00", Some(false)),
+            ("Pending|W|see notes|7", None),
+        ] {
+            for text in values.split('|') {
+                for heading in ["DNC Status", "TPS Registered", "Do Not Solicit"] {
+                    let column = DncColumn::from_heading(heading);
+                    let found = column.review_reason(heading, text).is_none().then(|| column.is_marked(text));
+                    assert_eq!(found, expected, "{heading}: {text}");
+                }
+            }
         }
     }
 

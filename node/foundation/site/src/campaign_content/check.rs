@@ -52,7 +52,8 @@ fn check_applicable_keys(spec: &CampaignSpec, section: &Section<'_, '_>) -> Resu
     let content = &spec.content;
     let (is_messaging, is_email) = (content.account.is_some(), content.medium() == Some(Medium::Email));
     let supports_amd = content.creative.flow.is_some() || spec.dialling_mode == DiallingMode::Predictive;
-    let voice_keys = "flow trunk caller_id record script pop outcome retry redial attempts pause_s ring_s conversion";
+    let voice_keys =
+        "flow trunk caller_id caller_ids record script pop outcome retry redial attempts pause_s ring_s conversion";
     let rules = [
         (content.is_agentless(), "pace agents skills wrap_s weight", "in an agentless campaign"),
         (is_messaging, voice_keys, "in an SMS or e-mail campaign"),

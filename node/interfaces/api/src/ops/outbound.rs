@@ -48,6 +48,9 @@ operations! {
     /// Reopens the selected leads of a list. It is complete once the list's `operation` is `null`.
     list_recycle(name, list): POST "/v1/campaigns/{name}/lists/{list}/recycle" body(RecycleRequest) -> LeadList,
         "list recycle" [Queues, No, No], Standard, errors [400, 404, 409], ui [Destructive];
+    /// Undoes the latest import into a list, even a deleted one. It is complete once the campaign's `undo` is not `running`.
+    list_undo(name, list): POST "/v1/campaigns/{name}/lists/{list}/undo" -> LeadImportUndo,
+        "list undo" [Queues, No, No], Standard, errors [403, 404, 409], ui [Destructive];
     /// Imports rows into a lead list, which is created if necessary.
     list_import(name, list): POST "/v1/campaigns/{name}/lists/{list}/leads" body(TaskUpload) -> TasksImported,
         "list import" [Queues, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
@@ -62,6 +65,9 @@ operations! {
     /// Returns a task with its call attempts and their recordings.
     task_show(id): GET "/v1/tasks/{id}" -> Task,
         "task show" [Queues, No, No], Standard, errors [404];
+    /// Explains whether the task's person may be contacted now, and if not, why.
+    task_decision(id): GET "/v1/tasks/{id}/decision" -> TaskDecision,
+        "task why" [Queues, No, No], Standard, errors [404];
     /// Creates a task, unless the customer already has an open one in the campaign.
     task_add(): POST "/v1/tasks" body(CreateTaskRequest) -> Task,
         "task add" [Queues, No, No], Standard, errors [400, 404, 409], ui [Fields("campaign number customer due")];

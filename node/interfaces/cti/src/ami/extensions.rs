@@ -6,7 +6,6 @@ use strowger_api::ops;
 use strowger_model::ids::Extension;
 use strowger_model::pbx::registration::Binding;
 use strowger_service::crm::customers::tenant_and_site;
-use strowger_service::security::access_scope::ScopedResource;
 
 use super::Manager;
 use super::call_actions::all_channels;
@@ -94,20 +93,9 @@ impl Manager {
 
     /// The registrations of all extensions, or of `only`. Requires an unscoped token.
     fn contacts(&self, only: Option<&str>) -> Outcome<BTreeMap<Extension, Vec<Binding>>> {
-        if !self.session.principal()?.scope.is_unrestricted() {
-            return Err("Permission denied".into());
-        }
+        let bindings = self.session.reader()?.bindings(only).ok_or("Permission denied")?;
         self.session.authorize(ops::registration_list::OPERATION)?;
-        let now = self.cti.context.now();
-        let state = self.cti.context.state.read();
-        let mut contacts = BTreeMap::new();
-        for ((_, number), row) in &state.registrations {
-            if only.is_none_or(|only| only == number.as_str()) {
-                let live = row.bindings.iter().filter(|binding| binding.expires_at > now);
-                contacts.insert(number.clone(), live.cloned().collect());
-            }
-        }
-        Ok(contacts)
+        Ok(bindings)
     }
 
     /// Each extension's channel names, separated by commas.
@@ -123,20 +111,7 @@ impl Manager {
 
     /// The presence of all extensions in scope, or of `only`.
     fn presences(&self, only: Option<&str>) -> Outcome<Vec<(Extension, Presence)>> {
-        let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
-        let state = self.cti.context.state.read();
-        let mut presences = Vec::new();
-        for (tenant, row) in state.sites.iter() {
-            for number in row.site.extensions.keys() {
-                if only.is_none_or(|only| only == number.as_str())
-                    && scope.can_view(&state, ScopedResource::Extension(number.as_str()))
-                {
-                    presences
-                        .push((number.clone(), Presence::for_extension(&state, &(tenant.clone(), number.clone()))));
-                }
-            }
-        }
-        Ok(presences)
+        Ok(self.session.authorize(ops::call_list::OPERATION)?.map_extensions(only, Presence::for_extension))
     }
 }
 

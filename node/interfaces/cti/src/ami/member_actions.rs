@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use strowger_api::Action;
 use strowger_model::ids::QueueName;
-use strowger_service::crm::customers::tenant_and_site;
 
 use super::Manager;
 use super::members::{Member, matches_interface, memberships};
@@ -81,7 +80,7 @@ impl Manager {
     }
 
     async fn change_member(&self, agent: &Agent, action: Action) -> Outcome {
-        let is_per_queue = self.cti.context.state.read().has_level(3);
+        let is_per_queue = self.cti.context.has_level(3);
         if !is_per_queue {
             return self.change_member_at_level_2(agent, action).await;
         }
@@ -92,15 +91,13 @@ impl Manager {
     /// Finds a queue that is in scope or served by the token's agent. Case-insensitive as in Asterisk, but an exact
     /// match wins.
     fn find_queue(&self, name: &str) -> Outcome<Option<QueueName>> {
-        let (tenant, site) = tenant_and_site(&self.cti.context)?;
-        let principal = self.session.principal()?;
-        let state = self.cti.context.state.read();
-        let token_agent = principal.agent().and_then(|id| state.agents.get(&(tenant, id)));
+        let reader = self.session.reader()?;
+        let (site, token_agent) = (reader.site()?, reader.own_agent());
         let found = site.queues.keys().filter(|queue| {
             queue.as_str().eq_ignore_ascii_case(name)
-                && match token_agent {
+                && match &token_agent {
                     Some(agent) => agent.queues(site.agents.get(&agent.id)).any(|served| served == *queue),
-                    None => principal.scope.has_queue(queue),
+                    None => reader.scope.has_queue(queue),
                 }
         });
         Ok(found.max_by_key(|queue| queue.as_str() == name).cloned())

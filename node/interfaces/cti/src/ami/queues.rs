@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use strowger_analytics::statistics::StatsGrouping;
 use strowger_api as api;
 use strowger_api::{Action, ops};
 use strowger_model::ids::QueueName;
-use strowger_model::statistics::counters::{QueueTotals, StatsRow, Subject};
-use strowger_service::crm::customers::tenant_and_site;
-use strowger_service::view;
+use strowger_model::statistics::counters::{QueueTotals, StatsRow};
 
 use super::Manager;
 use super::channel::{Channel, channels, or_unknown};
@@ -105,20 +102,14 @@ impl Manager {
     }
 
     pub(super) fn queues(&self, only: Option<&str>) -> Outcome<Vec<Queue>> {
-        let scope = self.session.authorize(ops::queue_list::OPERATION)?.scope;
-        let (tenant, site) = tenant_and_site(&self.cti.context)?;
-        let now = self.cti.context.now();
-        let state = self.cti.context.state.read();
-        let statistics = strowger_analytics::statistics::live_for(&state, StatsGrouping::Queue, now, &scope);
-        let queues = view::acd::queues(&state, now).into_iter().filter_map(|live| {
+        let reader = self.session.authorize(ops::queue_list::OPERATION)?;
+        let site = reader.site()?;
+        let queues = reader.queue_statuses().into_iter().filter_map(|(live, visible, row)| {
             let name = QueueName::from(live.name.as_str());
-            if !scope.has_queue(&name) || only.is_some_and(|only| !only.eq_ignore_ascii_case(&live.name)) {
-                return None;
-            }
-            let spec = site.queues.get(&name)?;
-            let row = state.stats.get(&(tenant.clone(), Subject::Queue(name.clone())));
+            let spec =
+                site.queues.get(&name).filter(|_| only.is_none_or(|only| only.eq_ignore_ascii_case(&live.name)))?;
             Some(Queue {
-                totals: totals(statistics.iter().find(|stats| stats.name == live.name)?, row),
+                totals: totals(&visible, row.as_ref()),
                 max_length: spec.treatment.max_length.as_ref().map(|(length, _)| u64::from(*length)),
                 target_s: spec.sl_ms / 1_000,
                 weight: spec.weight,
@@ -132,14 +123,14 @@ impl Manager {
     /// The callers waiting in a queue, sorted by position.
     pub(super) fn callers<'c>(&self, calls: &'c [Arc<Call>], queue: &QueueName) -> Vec<Caller<'c>> {
         let now = self.cti.context.now();
-        let state = self.cti.context.state.read();
+        let reader = self.session.reader().ok();
         let waiting = calls.iter().filter(|call| call.queue.as_ref() == Some(queue));
         let mut callers: Vec<Caller<'c>> = waiting
             .filter_map(|call| {
                 let queue_entry = call.row.queue_entry.as_ref()?;
                 Some(Caller {
                     channel: channels(call).next()?,
-                    position: state.queue_position(&call.row).unwrap_or(call.position),
+                    position: reader.as_ref()?.queue_position(&call.row).unwrap_or(call.position),
                     wait_s: now.since(queue_entry.entered_at) / 1_000,
                     priority: queue_entry.base_priority(),
                 })

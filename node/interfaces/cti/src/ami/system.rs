@@ -1,6 +1,5 @@
 //! CoreSettings, CoreStatus and UserEvent.
 
-use strowger_analytics::statistics::StatsGrouping;
 use strowger_api::{Action, ops};
 
 use super::call_actions::all_channels;
@@ -65,18 +64,13 @@ impl Manager {
     /// The time since this node started, and since it last loaded a site.
     pub(super) fn uptimes_s(&self) -> [u64; 2] {
         let (uptime, now) = (self.cti.started.elapsed().as_secs(), self.cti.context.now());
-        let state = self.cti.context.state.read();
-        let reloads = state.sites.values().map(|row| now.since(row.applied_at) / 1_000);
-        [uptime, reloads.fold(uptime, u64::min)]
+        let applied_at = self.session.reader().ok().and_then(|reader| reader.site_applied_at());
+        [uptime, applied_at.map_or(uptime, |at| uptime.min(now.since(at) / 1_000))]
     }
 
     /// The total number of calls offered to the queues in scope.
     pub(super) fn processed_calls(&self) -> Outcome<u64> {
-        let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
-        let now = self.cti.context.now();
-        let queues =
-            strowger_analytics::statistics::live_for(&self.cti.context.state.read(), StatsGrouping::Queue, now, &scope);
-        let visible = queues.iter().filter(|queue| scope.has_queue(&queue.name.as_str().into()));
-        Ok(visible.map(|queue| queue.offered).sum())
+        let queues = self.session.authorize(ops::call_list::OPERATION)?.queue_statuses();
+        Ok(queues.iter().map(|(_, visible, _)| visible.offered).sum())
     }
 }

@@ -81,14 +81,15 @@ impl Services {
         let dialled = Subscriber::without_context(to.to_owned());
         let resolve = move || Directory::from_site(&site).resolve(&site, &dialled);
         let number = task::spawn_blocking(resolve).await.unwrap_or_else(|_| to.to_owned());
-        if requester.leg.is_some_and(|leg| self.context.state.read().is_blind_only(call.source.id, leg, &number)) {
+        let reader = self.session.reader()?;
+        if requester.leg.is_some_and(|leg| reader.is_blind_only(call.source.id, leg, &number)) {
             return Err(Failure::operation(
                 "requestIncompatibleWithCalledDevice",
                 format!("{to} is a queue, IVR, mailbox, conference or parking slot: use SingleStepTransferCall"),
             ));
         }
         self.session.command(transfer(&call, &requester, to, true)).await?;
-        let id = self.context.state.read().calls.get(&call.source.id).map(consult_id);
+        let id = reader.get::<strowger_model::call::CallRow>(&call.source.id).as_ref().map(consult_id);
         let id = id.ok_or_else(|| Failure::state("noActiveCall", format!("{} has ended", call.id)))?;
         Ok(connection_id("initiatedCall", &id, &requester.device))
     }

@@ -186,9 +186,8 @@ impl Services {
     }
 
     fn can_see_queue(&self, queue: &str) -> Result<bool, Failure> {
-        let scope = self.session.principal()?.scope;
         let exists = self.context.site()?.queues.contains_key(&QueueName::from(queue));
-        Ok(exists && scope.can_view(&self.context.state.read(), ScopedResource::Queue(queue)))
+        Ok(exists && self.session.reader()?.can_view(ScopedResource::Queue(queue)))
     }
 
     /// The call of a `ConnectionID` parameter.

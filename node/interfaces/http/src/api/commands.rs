@@ -55,7 +55,8 @@ pub(super) async fn execute(
         api::Action::CallDial { extension, to, auto_answer, data, caller_id, customer_first, timeout_ms } => {
             let request =
                 api::NewCall { from: extension, to, auto_answer, data, caller_id, customer_first, timeout_ms };
-            Some(dial::dial(&reader, origin, request).await?)
+            let (call, warning) = dial::dial(&reader, origin, request).await?;
+            return Ok(Json(api::CommandOutcome { warning, ..outcome(id, Some(call), false).0 }));
         }
         api::Action::Note { .. }
         | api::Action::Outcome { .. }
@@ -120,7 +121,14 @@ async fn act(
 }
 
 fn outcome(id: String, call: Option<CallId>, deferred: bool) -> Json<api::CommandOutcome> {
-    Json(api::CommandOutcome { id, outcome: "done".to_owned(), error: None, call: call.map(Into::into), deferred })
+    Json(api::CommandOutcome {
+        id,
+        outcome: "done".to_owned(),
+        error: None,
+        call: call.map(Into::into),
+        deferred,
+        warning: None,
+    })
 }
 
 /// True for a pause, wrap-up or sign-out that is deferred until the agent's call ends.
@@ -168,7 +176,7 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
         api::Action::CallDtmf { call, digits, leg, duration_ms, receive } => Action::SendDtmf {
             call: parse_call_id(call)?,
             leg: leg.map(|leg| parse_id("leg", &leg)).transpose()?,
-            sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
+            sequence: reader.seal_dtmf(super::call::dtmf::sequence(digits, duration_ms, receive)?),
             agent: reader.agent(),
         },
         api::Action::CallComplete { call } => Action::CompleteTransfer { call: parse_call_id(call)? },

@@ -85,6 +85,13 @@ pub fn non_blank(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
+/// Refuses an empty filter on a number or ID. Ignoring it would show everybody's rows to an integration that looks up a
+/// contact without one.
+pub fn identifier_filter(name: &str, value: Option<String>) -> Result<Option<String>, ApiError> {
+    let empty = || ApiError::bad_request(format!("the filter `{name}` is empty"), "give a value, or omit the filter");
+    value.map(|text| non_blank(Some(text)).ok_or_else(empty)).transpose()
+}
+
 pub fn invalid_body(what: String) -> ApiError {
     ApiError::bad_request(what, "see /v1/openapi.json")
 }

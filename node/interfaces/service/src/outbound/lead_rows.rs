@@ -21,12 +21,13 @@ use strowger_model::limits::{LEAD_BYTES, LEAD_NUMBERS, LEAD_OTHER_NUMBERS, TASK_
 use strowger_model::number::E164;
 use strowger_model::outbound::lead::{Lead, id_hash};
 use strowger_model::outbound::personalisation::{APPOINTMENT, EMAIL, TaskData, address_key};
-use strowger_model::outbound::task::NewTask;
+use strowger_model::outbound::task::{NewTask, tasks_of_person};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead};
 use strowger_model::site::Site;
 use strowger_site::lead_zones::LeadZones;
 
 use crate::crm::customers::non_blank;
+use crate::crm::erased_people::ErasedPeople;
 use crate::reader::Reader;
 use crate::security::access_scope::ScopedResource;
 
@@ -102,6 +103,33 @@ impl LeadParser<'_> {
             parsed => parsed?,
         };
         Ok(ParsedLead { new: NewLead { task, lead, action }, warning })
+    }
+
+    /// Rejects the row of an erased person, unless the campaign has taken them back since. A DNC mark still applies, but
+    /// stores nothing else.
+    pub fn hold_if_erased(&self, erased: &ErasedPeople, mut parsed: ParsedLead) -> Result<ParsedLead, String> {
+        let NewLead { task, lead, action } = &mut parsed.new;
+        let is_back = |number: E164| {
+            tasks_of_person(self.rows, &self.site.tenant, number, None)
+                .iter()
+                .any(|task| task.campaign == *self.campaign)
+        };
+        let mut numbers = task.number.iter().chain(&lead.alternates).chain(&lead.other_numbers);
+        let mut emails = lead.emails.iter().chain(task.data.values.get(EMAIL));
+        let recipient = task.number.or_else(|| address_key(task.data.values.get(EMAIL)?));
+        let is_erased = numbers.any(|number| erased.has_number(*number) && !is_back(*number))
+            || emails.any(|address| erased.has_email(address)) && !recipient.is_some_and(is_back);
+        match action {
+            _ if !is_erased => {}
+            LeadAction::DoNotCall | LeadAction::Suppress => *action = LeadAction::Suppress,
+            LeadAction::Dial | LeadAction::Finish => {
+                return Err(
+                    "this person was erased; remove the row, or if they have consented again, use --include-erased"
+                        .to_owned(),
+                );
+            }
+        }
+        Ok(parsed)
     }
 
     /// Parses a row into a task without lead data.
@@ -232,7 +260,7 @@ impl LeadParser<'_> {
         read_customer(self.rows, tenant, &canonical_id(self.rows, tenant, id.clone()))
     }
 
-    fn client(&self) -> Option<&ClientName> {
+    pub fn client(&self) -> Option<&ClientName> {
         self.site.client_of_campaign(self.site.campaign(self.campaign)?)
     }
 }

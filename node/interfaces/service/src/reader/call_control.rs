@@ -4,7 +4,7 @@ use strowger_api::{Action, NewCall};
 use strowger_dialplan::directory::{external_numbers, is_own_number, to_e164};
 use strowger_dialplan::numbering::e164;
 use strowger_model::call::Caller;
-use strowger_model::call::control::DialOptions;
+use strowger_model::call::control::{DialOptions, DtmfSequence};
 use strowger_model::ids::Extension;
 use strowger_model::limits::EXTENSION_RING_MS;
 use strowger_model::number::E164;
@@ -12,7 +12,7 @@ use strowger_model::site::{CallerId, Site, Target};
 
 use super::Reader;
 use crate::error::ApiError;
-use crate::security::access_scope::AccessScope;
+use crate::security::access_scope::{AccessScope, RingPurpose};
 use crate::security::principal::Principal;
 
 impl Reader {
@@ -45,6 +45,16 @@ impl Reader {
             customer_first: request.customer_first,
             timeout_ms: request.timeout_ms,
         })
+    }
+
+    /// Refuses a phone that the principal may not ring.
+    pub fn permit_phone(&self, extension: &str, purpose: RingPurpose) -> Result<(), ApiError> {
+        self.context.permit_phone(self, extension, purpose)
+    }
+
+    /// Encrypts the digits, once all nodes can read them that way.
+    pub fn seal_dtmf(&self, sequence: DtmfSequence) -> DtmfSequence {
+        if self.has_level(4) { sequence.seal(|digits| self.context.vault.seal_dtmf(digits)) } else { sequence }
     }
 
     /// Applies the extra checks that a redirect, whisper or DTMF command needs in addition to the token's grants.

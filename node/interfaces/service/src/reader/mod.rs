@@ -12,6 +12,7 @@ mod call_control;
 mod chat;
 mod conversation;
 mod crm;
+mod cti;
 mod customer_search;
 mod desktop;
 mod extract;
@@ -89,13 +90,18 @@ macro_rules! forward {
 impl Reader {
     /// The reader of the current request's principal.
     pub fn new(context: Arc<NodeContext>) -> Result<Self, ApiError> {
-        Ok(Self {
-            principal: Arc::new(Principal::current()?),
+        Ok(Self::for_principal(context, Principal::current()?))
+    }
+
+    /// The reader of a CTI session's principal.
+    pub fn for_principal(context: Arc<NodeContext>, principal: Principal) -> Self {
+        Self {
+            principal: Arc::new(principal),
             rows: context.cluster.rows(),
             cases: Arc::default(),
             served: None,
             context,
-        })
+        }
     }
 
     forward! {

@@ -2,21 +2,31 @@
 
 use strowger_api as api;
 use strowger_model::command::{LeadBatch, LeadsImported};
-use strowger_model::ids::{CampaignName, TaskId};
+use strowger_model::crm::{ErasureRow, WrittenBy};
+use strowger_model::ids::{CampaignName, ClientName, Extension, TaskId};
+use strowger_model::limits::LEAD_IMPORTS;
+use strowger_model::number::E164;
 use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::outbound::compliance::read_compliance;
+use strowger_model::outbound::import_journal::LeadImport;
 use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::personalisation::is_address_key;
 use strowger_model::outbound::task::{Task, keys, tasks_by_index};
 use strowger_model::ports::Table;
 use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_platform::operator_error::code;
 use strowger_state::lead_preview::LeadPreview;
+use strowger_state::outbound::GateDecision;
 
 use super::Reader;
 use crate::crm::customers::read_blocking;
+use crate::crm::erased_people::ErasedPeople;
 use crate::error::ApiError;
 use crate::limits;
-use crate::outbound::dnc_repair;
 use crate::outbound::lead_rows::LeadParser;
+use crate::outbound::{dnc_repair, do_not_call};
+use crate::view::outbound::stalled_campaign::stall_reason;
 use crate::view::outbound::{dialer, tasks};
 
 impl Reader {
@@ -76,9 +86,78 @@ impl Reader {
         self.mask.redact_task(task)
     }
 
+    /// Explains the contact gate's decision for a task. Blocks.
+    pub fn task_decision(&self, site: &Site, task: &Task) -> api::TaskDecision {
+        let (state, zone) = (self.state(), self.zone());
+        let local = |at: TimeMs| {
+            let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).unwrap_or(i64::MAX)).unwrap_or_default();
+            zone.to_datetime(at).strftime("%Y-%m-%d %H:%M").to_string()
+        };
+        let decision = self.context.facade.explain_task()(&state, self.rows(), site, task);
+        let (name, summary) = match &decision {
+            GateDecision::Due(number) => {
+                let stall =
+                    site.campaign(&task.campaign).and_then(|spec| stall_reason(&state, site, (&task.campaign, spec)));
+                let stall = stall.map(|reason| format!(", but {}", reason.description())).unwrap_or_default();
+                let at = if is_address_key(*number) { String::new() } else { format!(" at {number}") };
+                ("due", format!("may be contacted now{at}{stall}"))
+            }
+            GateDecision::InProgress => ("in_progress", "is being contacted now".to_owned()),
+            GateDecision::Wait(Some(until), reason) => {
+                ("wait", format!("waits until {}: {}", local(*until), api::reword(reason)))
+            }
+            GateDecision::Wait(None, reason) => ("wait", format!("waits: {}", api::reword(reason))),
+            GateDecision::Closed(reason) => ("closed", format!("is closed: {}", api::reword(reason))),
+            // The entry's reason is left out, since a global entry may come from another client's call.
+            GateDecision::Listed(entry) => {
+                let list = entry.client.as_ref().map_or("global", |client| client.as_str());
+                let subject =
+                    if is_address_key(entry.number) { "the address".to_owned() } else { entry.number.to_string() };
+                (
+                    "dnc",
+                    format!("is never contacted: {subject} has been on the {list} DNC list since {}", local(entry.at)),
+                )
+            }
+        };
+        let until = if let GateDecision::Wait(until, _) = decision { until.map(Into::into) } else { None };
+        api::TaskDecision { decision: name.to_owned(), summary: format!("{} {summary}", task.id), until }
+    }
+
+    /// A warning if the person whom an extension is about to call is on a DNC list that applies to it. Blocks.
+    pub fn dnc_warning(&self, site: &Site, from: &Extension, number: E164) -> Option<String> {
+        let agent = self.state().agent_at(&(site.tenant.clone(), from.clone())).map(|(_, agent)| agent);
+        let client = site.extensions.get(from).and_then(|spec| spec.client.as_ref()).or(self.scope.login_client());
+        do_not_call::is_listed_for_agent(self.rows(), site, (client, agent.as_ref()), number)
+            .then(|| "this person is on the do-not-call list".to_owned())
+    }
+
+    /// The latest import into a list that the principal may undo. It must not lift DNC entries that it could not remove
+    /// by hand, unless its own import added them.
+    pub fn undoable_import(&self, campaign: &CampaignName, list: &str) -> Result<LeadImport, ApiError> {
+        let (tenant, state) = (self.tenant(), self.state());
+        let mut imports =
+            state.campaigns.get(&(tenant.clone(), campaign.clone())).into_iter().flat_map(|row| &row.imports);
+        let latest = imports
+            .rfind(|import| import.list_name == list && state.is_current_generation(&tenant, campaign, import.id));
+        let import = latest.cloned().ok_or_else(|| {
+            let next = format!("only a campaign's latest {LEAD_IMPORTS} imports can be undone, within 30 days");
+            ApiError::new(code::REFUSED, format!("list {list:.100} has no import that can be undone"), &next)
+        })?;
+        let is_permitted = self.scope.is_unrestricted()
+            || import.by == WrittenBy::Token(self.name.clone())
+            || import.dnc_list.is_some() && import.dnc_list.as_ref() == self.scope.client();
+        if is_permitted { Ok(import) } else { Err(self.forbid("may undo only its own imports")) }
+    }
+
     /// A parser for the rows of an upload. Use it within [`Self::blocking`].
     pub fn lead_parser<'a>(&'a self, site: &'a Site, campaign: &'a CampaignName) -> LeadParser<'a> {
         LeadParser { reader: self, rows: self.rows(), site, campaign, zones: std::cell::RefCell::default() }
+    }
+
+    /// The people whose erasure covered a client's data. Blocks.
+    pub fn erased_people(&self, site: &Site, client: Option<&ClientName>) -> ErasedPeople {
+        let pending: Vec<ErasureRow> = self.state().erasures.values().cloned().collect();
+        ErasedPeople::read(self.rows(), &self.context.vault, (site, client), pending)
     }
 
     /// A campaign's newest visible list with this name.

@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use strowger_analytics::search::{
-    Collection, Field, Query, SearchIndex, Zone, call_notes, case_texts, conversation_texts, transcript_texts,
+    Collection, Field, Query, SearchIndex, Zone, call_notes, case_texts, conversation_texts, lead_texts,
+    transcript_texts,
 };
 use strowger_analytics::tables::callback_number;
 use strowger_api::{SearchHit, SearchKind, SearchPage, ops};
@@ -14,7 +15,10 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::conversation::{ConversationRow, read};
 use strowger_model::crm::case::{CaseOwner, read_case};
 use strowger_model::crm::{Case, Interaction};
-use strowger_model::ids::{AgentId, CaseId, CustomerId, InteractionId, QueueName, TenantId};
+use strowger_model::ids::{AgentId, CaseId, CustomerId, InteractionId, QueueName, TaskId, TenantId};
+use strowger_model::outbound::task::Task;
+use strowger_model::outbound::task::keys::id_of;
+use strowger_model::ports::Table;
 use strowger_model::recording::RecordingRow;
 use strowger_model::time::TimeMs;
 use strowger_model::transcript::TranscriptRow;
@@ -33,11 +37,14 @@ use crate::security::permissions::Permissions;
 const PAGE_TIME_BUDGET: Duration = Duration::from_secs(2);
 /// Contacts per lookup. Each lookup sorts all matching ones.
 const CONTACTS_PER_LOOKUP: u16 = 10_000;
-/// Calls, conversations, cases, transcripts and contacts.
-const SOURCES: usize = 5;
+/// Calls, conversations, cases, transcripts, contacts and leads.
+const SOURCES: usize = 6;
+/// Leads are not ordered in the index, so a search that matches more is told to be more specific.
+const LEADS_MAX: usize = 10_000;
 
 const CONTACTS_UNSEARCHED: &str = "the search index is not ready, so notes that exist only in a customer's contact history \
     were not searched; see `strowger reporting status`";
+const LEADS_UNSEARCHED: &str = "leads were not searched: the search index is not ready, or over 10,000 of them match";
 
 /// A validated search.
 #[derive(Debug)]
@@ -66,7 +73,10 @@ impl SearchCursor {
             "x" => Some(u128::MAX),
             _ => u128::from_str_radix(part, 16).ok(),
         });
-        positions.collect::<Option<Vec<_>>>()?.try_into().ok().map(Self)
+        let mut positions = positions.collect::<Option<Vec<_>>>()?;
+        // A cursor from an older node has no position for leads.
+        positions.extend((positions.len() == SOURCES - 1).then_some(0));
+        positions.try_into().ok().map(Self)
     }
 }
 
@@ -111,6 +121,7 @@ impl Reader {
             SearchKind::Conversation => (ops::interaction_transcript::OPERATION, self.mask.redacts_content()),
             SearchKind::Case => (ops::case_show::OPERATION, self.mask.redacts_names()),
             SearchKind::Transcript => (ops::transcript_show::OPERATION, self.mask.redacts_names()),
+            SearchKind::Lead => (ops::task_show::OPERATION, self.mask.redacts_names() || !self.mask.shows_numbers()),
         };
         !is_hidden && operation.permits(self.role, &self.scope)
     }
@@ -143,13 +154,16 @@ struct Search<'a> {
 impl Search<'_> {
     /// Merges the sources by time.
     fn page(&self) -> SearchPage {
-        let [calls, conversations, cases, transcripts, contacts] = self.request.cursor.0;
+        let [calls, conversations, cases, transcripts, contacts, leads] = self.request.cursor.0;
+        let leads = self.leads(leads);
+        let lacks_leads = leads.is_none() && self.wants(SearchKind::Lead);
         let sources = [
             self.calls(calls),
             self.conversations(conversations),
             self.cases(cases),
             self.transcripts(transcripts),
             self.contacts(contacts),
+            leads,
         ];
         let mut sources = sources.map(|source| source.into_iter().flatten().peekable());
         let (mut examined, mut listed) = (self.request.cursor, self.request.cursor);
@@ -182,7 +196,10 @@ impl Search<'_> {
             cursor: cursor.map(|cursor| cursor.to_string()),
             kinds: self.request.kinds.clone(),
             indexed,
-            warning: (!indexed && self.wants_contacts()).then(|| CONTACTS_UNSEARCHED.to_owned()),
+            warning: (!indexed && self.wants_contacts())
+                .then_some(CONTACTS_UNSEARCHED)
+                .or(lacks_leads.then_some(LEADS_UNSEARCHED))
+                .map(str::to_owned),
         }
     }
 
@@ -431,6 +448,30 @@ impl Search<'_> {
             customer.as_ref(),
         )?;
         self.with_snippet(hit, transcript_texts(&row))
+    }
+
+    fn leads(&self, before: u128) -> Option<Source<'_>> {
+        let reader = self.wants(SearchKind::Lead).then_some(self.reader)?;
+        let keys = self.index.keys(Table::Task, &self.text_query(&[Zone::Text]), LEADS_MAX)?;
+        let mut ids: Vec<TaskId> =
+            keys.iter().filter_map(|key| id_of(key)).filter(|id| u128::from(id.0) < before).collect();
+        ids.sort_unstable();
+        Some(Box::new(ids.into_iter().rev().filter_map(move |id| {
+            let (row, site) = (reader.row::<Task>(id)?, reader.site().ok()?);
+            let queues = Vec::from_iter(site.queue_of_campaign(&row.campaign));
+            let hit = self.filtered_hit(
+                SearchKind::Lead,
+                id.to_string(),
+                &queues,
+                &Vec::from_iter(&row.agent),
+                row.customer.as_ref(),
+            );
+            let hit = hit.and_then(|hit| self.with_snippet(hit, lead_texts(&row))).map(|hit| SearchHit {
+                snippet: format!("{}, campaign {}", lead_texts(&row).join(", "), row.campaign),
+                ..hit
+            });
+            Some(Candidate { at: row.created_at, position: id.0.into(), hit })
+        })))
     }
 
     /// The contact history is stored by customer, so only the index can list it by time.

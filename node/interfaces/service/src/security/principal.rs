@@ -22,7 +22,7 @@ use strowger_platform::secrets::verify_secret;
 use strowger_state::State;
 use strowger_supervisor::task;
 
-use super::access_scope::{AccessScope, ScopedResource};
+use super::access_scope::{AccessScope, RingPurpose, ScopedResource};
 use super::permissions::{self, Permissions};
 use crate::NodeContext;
 use crate::clients::is_suspended;
@@ -285,9 +285,12 @@ impl NodeContext {
         // Signing in does not modify the extension, so it need not be in scope. Clients are the exception: the response
         // may name the agent there, who may work for another client.
         let is_sign_in = text("agent").is_some() && !principal.scope.is_client_scope();
-        let dials_from_hot_desk = kind == "call_dial"
-            && text("extension").is_some_and(|extension| self.is_own_hot_desk(&principal, extension));
-        let is_exempt = |name: &str| name == "extension" && (is_sign_in || dials_from_hot_desk);
+        let is_exempt = |name: &str| name == "extension" && (is_sign_in || kind == "call_dial");
+        match action {
+            api::Action::CallDial { extension, .. } => self.permit_phone(&principal, extension, RingPurpose::Dial)?,
+            api::Action::CallMonitor { at, .. } => self.permit_phone(&principal, at, RingPurpose::Listen)?,
+            _ => {}
+        }
         if let (AccessScope::Agent(agent, _), Some(extension)) = (&principal.scope, text("extension"))
             && text("agent").is_some()
             && !self.is_agent_extension(agent, extension)
@@ -334,13 +337,10 @@ impl NodeContext {
         self.may_auto_answer(principal) && (principal.scope.is_unrestricted() || is_in_scope() == Some(true))
     }
 
-    /// True if the principal is an agent who has signed in at this extension with a PIN.
-    pub fn is_own_hot_desk(&self, principal: &Principal, extension: &str) -> bool {
-        let AccessScope::Agent(agent, _) = &principal.scope else {
-            return false;
-        };
-        let state = self.state.read();
-        state.agents.values().any(|row| row.id == *agent && row.hot_desks_at(extension))
+    /// Refuses a phone that the principal may not ring.
+    pub fn permit_phone(&self, principal: &Principal, extension: &str, purpose: RingPurpose) -> Result<(), ApiError> {
+        let is_permitted = principal.scope.may_ring(&self.state.read(), extension, purpose);
+        if is_permitted { Ok(()) } else { Err(self.forbid(principal, &format!("has no access to {extension:.80}"))) }
     }
 
     /// True for an agent's current or default extension.

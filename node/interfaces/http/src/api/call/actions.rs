@@ -104,7 +104,7 @@ pub async fn monitor(reader: Reader, Path(call): Path<String>, Body(body): Body<
 /// Executes the action without a command id, so no `command.outcome` event is emitted.
 async fn run(reader: Reader, call: String, action: Action) -> Outcome {
     let call = api::CallId(call);
-    idempotency::prepare_response(&api::CallResult { call: call.clone() });
+    idempotency::prepare_response(&api::CallResult { call: call.clone(), warning: None });
     let Json(outcome) = Box::pin(execute(reader, String::new(), action)).await?;
-    Ok(Json(api::CallResult { call: outcome.call.unwrap_or(call) }))
+    Ok(Json(api::CallResult { call: outcome.call.unwrap_or(call), warning: outcome.warning }))
 }

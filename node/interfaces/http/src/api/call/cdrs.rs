@@ -136,7 +136,8 @@ async fn parse_selection(reader: &Reader, query: &CdrQuery) -> Result<CdrSelecti
     let (zone, site) = (reader.zone(), reader.site().ok());
     let team = reader.resolve_filter(StatsGrouping::Team, query.team.as_deref())?;
     let team = team.map(|team| team_members(site.as_deref(), &team));
-    let number = query.number.as_deref();
+    let number = strowger_service::crm::customers::identifier_filter("number", query.number.clone())?;
+    let number = number.as_deref();
     let mask = reader.mask.clone();
     let counted = query.counted.as_deref().map(|name| {
         DrillDownStat::from_name(name).ok_or_else(|| {

@@ -12,6 +12,7 @@ use strowger_platform::operator_error::code;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
+use strowger_service::security::access_scope::RingPurpose;
 
 use crate::api::pbx::number_normalisation;
 use crate::limits;
@@ -30,6 +31,7 @@ pub(crate) async fn originate_playback(
     tenant: TenantId,
     request: Dial,
 ) -> Result<Json<serde_json::Value>, ApiError> {
+    reader.permit_phone(request.extension.as_str(), RingPurpose::Listen)?;
     let id = String::new();
     let call = originate(reader, &Command::Dial { id, tenant, request }).await?;
     Ok(Json(serde_json::json!({ "call": call.to_string() })))
@@ -43,7 +45,12 @@ pub(crate) async fn originate(reader: &Reader, command: &Command) -> Result<Call
     }
 }
 
-pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: NewCall) -> Result<CallId, ApiError> {
+/// Returns the call, and a warning if the callee is on the DNC list.
+pub async fn dial(
+    reader: &Reader,
+    (id, tenant): (String, TenantId),
+    request: NewCall,
+) -> Result<(CallId, Option<String>), ApiError> {
     let options = reader.dial_options(&request)?;
     let NewCall { from: extension, to, auto_answer, data, .. } = request;
     if auto_answer && !may_auto_answer_at(reader, &extension) {
@@ -70,8 +77,13 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
         data,
         options,
     };
+    let (callee, extension) = (site.clone().zip(request.called), request.extension.clone());
+    let warning = match callee {
+        Some((site, number)) => reader.blocking(move |reader| reader.dnc_warning(&site, &extension, number)).await?,
+        None => None,
+    };
     let call = originate(reader, &Command::Dial { id, tenant, request }).await;
-    call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))
+    Ok((call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))?, warning))
 }
 
 /// Appends the dial plan's reason for a refused call to the error. The state machine's own error text is frozen and

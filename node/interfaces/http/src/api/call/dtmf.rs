@@ -21,5 +21,5 @@ pub(crate) fn sequence(digits: String, duration_ms: Option<u32>, is_received: bo
     if !DURATION_MS.contains(&duration_ms) {
         return Err(ApiError::bad_request(format!("invalid DTMF duration of {duration_ms} ms"), "use 40 to 2000"));
     }
-    Ok(DtmfSequence { digits, duration_ms, is_received })
+    Ok(DtmfSequence { digits, duration_ms, is_received, sealed: Vec::new() })
 }

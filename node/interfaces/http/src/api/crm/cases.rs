@@ -98,7 +98,7 @@ fn parse_owner(site: &Site, text: &str) -> Result<CaseOwner, String> {
 async fn parse_filter(reader: &Reader, query: &CaseQuery) -> Result<Filter, ApiError> {
     let site = reader.site()?;
     let mut filter = Filter {
-        external_id: non_blank(query.external_id.clone()),
+        external_id: strowger_service::crm::customers::identifier_filter("external_id", query.external_id.clone())?,
         is_overdue: query.overdue.unwrap_or(false),
         customer: reader.resolve_customer_filter(query.customer.as_deref()).await?,
         client: reader.resolve_filter(StatsGrouping::Client, query.client.as_deref())?.map(ClientName::from),

@@ -29,8 +29,9 @@ pub async fn list(
     Query(query): Query<CustomerQuery>,
 ) -> Result<Json<Vec<api::Customer>>, ApiError> {
     let (tenant, site) = tenant_and_site(&context)?;
-    let [number, name, segment, after] =
-        [query.number, query.name, query.segment, query.after].map(|text| text.filter(|text| !text.is_empty()));
+    let number = strowger_service::crm::customers::identifier_filter("number", query.number)?;
+    let [name, segment, after] =
+        [query.name, query.segment, query.after].map(|text| text.filter(|text| !text.is_empty()));
     let is_fuzzy = query.fuzzy == Some(true) && query.phone.is_none() && query.email.is_none() && segment.is_none();
     let id = number.as_deref().or(name.as_deref()).filter(|_| is_fuzzy);
     let id = id.map(CustomerId::from);

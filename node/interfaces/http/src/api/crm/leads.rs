@@ -145,5 +145,6 @@ pub(crate) async fn call_lead(
         customer_first: false,
         timeout_ms: None,
     };
-    dial::dial(reader, (id, tenant), call).await.map(Some)
+    let (call, _warning) = dial::dial(reader, (id, tenant), call).await?;
+    Ok(Some(call))
 }

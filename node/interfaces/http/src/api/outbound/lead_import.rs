@@ -10,6 +10,7 @@ use strowger_model::command::{
 use strowger_model::ids::{CampaignName, TaskId};
 use strowger_model::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
 use strowger_model::outbound::list::{DEFAULT_LIST, ListError};
+use strowger_model::outbound::personalisation::stable_hash;
 use strowger_model::outbound::task::Task;
 use strowger_platform::operator_error::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply};
@@ -23,14 +24,14 @@ use super::lists;
 use crate::limits;
 
 const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
-const AMBIGUOUS: &str = "a lead with this ID but a different number is still open; if it is the same person, import the row with that number";
+const AMBIGUOUS: &str = "a lead with this ID but a different number is still open; if it is the same person, import the row with their name or that number";
 
 pub async fn import_default(
     reader: Reader,
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(import(&reader, &name, None, upload, &mut None).await?.0))
+    Ok(Json(import(&reader, &name, None, as_import(&reader, upload), &mut None).await?.0))
 }
 
 pub async fn import_list(
@@ -38,7 +39,12 @@ pub async fn import_list(
     Path((name, list)): Path<(String, String)>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(import(&reader, &name, Some(&list), upload, &mut None).await?.0))
+    Ok(Json(import(&reader, &name, Some(&list), as_import(&reader, upload), &mut None).await?.0))
+}
+
+/// Makes an upload that names no import one of its own. Single leads and previews are not journalled.
+fn as_import(reader: &Reader, upload: api::TaskUpload) -> api::TaskUpload {
+    api::TaskUpload { import: upload.import.or_else(|| Some(reader.next_id().to_string())), ..upload }
 }
 
 pub async fn preview(
@@ -77,12 +83,14 @@ pub async fn create(reader: Reader, Body(request): Body<api::CreateTaskRequest>)
     };
     let id = if request.list.is_some() || is_lead(&line) {
         let list = request.list.as_deref().unwrap_or(DEFAULT_LIST);
-        let upload = api::TaskUpload { rows: vec![line], recycle: request.recycle, ..api::TaskUpload::default() };
+        let (recycle, include_erased) = (request.recycle, request.include_erased);
+        let upload = api::TaskUpload { rows: vec![line], recycle, include_erased, ..api::TaskUpload::default() };
         let (total, id) = import(&reader, campaign.as_str(), Some(list), upload, &mut None).await?;
         id.ok_or_else(|| not_added_error(total))?
     } else {
         let parsed = reader.blocking(move |reader| reader.lead_parser(&site, &campaign).task(line));
-        let change = TaskChange::Add(parsed.await?.map_err(invalid_body)?);
+        let add = if request.recycle || !reader.has_level(4) { TaskChange::Add } else { TaskChange::AddUnlessFinished };
+        let change = add(parsed.await?.map_err(invalid_body)?);
         match reader.propose(None, CrmChange::Task(change)).await? {
             Reply::Task(TaskReply::Created { task, .. }) => task,
             other => return Err(unexpected_reply(&other)),
@@ -127,8 +135,12 @@ async fn import(
     let (headings, is_empty) = (template.columns.clone(), upload.rows.is_empty());
     let parsed = reader.blocking(move |reader| {
         let parser = reader.lead_parser(&site, &campaign);
-        let rows = upload.rows.into_iter();
-        rows.map(|row| (row.line, parser.lead(row, &headings))).collect::<Vec<_>>()
+        let erased = (!upload.include_erased).then(|| reader.erased_people(&site, parser.client()));
+        let parse = |row| match (parser.lead(row, &headings)?, &erased) {
+            (parsed, Some(erased)) => parser.hold_if_erased(erased, parsed),
+            (parsed, None) => Ok(parsed),
+        };
+        upload.rows.into_iter().map(|row| (row.line, parse(row))).collect::<Vec<_>>()
     });
     let (mut total, mut leads, mut last) = (api::TasksImported::default(), Vec::<NewLead>::new(), None);
     for (line, parsed) in parsed.await? {
@@ -182,6 +194,7 @@ fn batch_template(
         settings: lists::settings(reader, &upload.settings.clone().unwrap_or_default())?,
         columns: headings(upload)?,
         recycle: upload.recycle,
+        run: upload.import.as_deref().filter(|_| reader.has_level(4)).map(stable_hash),
         // A client's staff must not block numbers for other clients.
         dnc_list: reader.scope.client().or(site.dnc_list(client)).cloned(),
         ..LeadBatch::new(campaign.clone(), list, Vec::new())
@@ -242,6 +255,7 @@ fn accumulate(total: &mut api::TasksImported, result: LeadsImported, leads: &[Ne
     total.existing += result.known;
     total.on_other_lists += result.elsewhere;
     total.updated += result.updated;
+    total.shared += result.shared;
     let ambiguous = result.ambiguous.iter().filter_map(|index| leads.get(usize::try_from(*index).ok()?));
     total
         .warnings

@@ -6,8 +6,10 @@ use strowger_api as api;
 use strowger_api::ops::{LeadListQuery, LeadPageQuery};
 use strowger_model::command::{CrmChange, ListChange, ListExpiry, ListSettings, TaskChange};
 use strowger_model::ids::TaskId;
+use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::outbound::lead::{DNC, recyclable_results};
 use strowger_model::outbound::list::{LeadList, RecycleFilter};
+use strowger_service::commit::outcome_unknown;
 use strowger_service::crm::customers::{non_blank, page_limit};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
@@ -75,6 +77,20 @@ pub async fn recycle(
     }
     let filter = RecycleFilter { results, outcomes, statuses };
     change(&reader, list, ListChange::Recycle(filter)).await
+}
+
+pub async fn undo(
+    reader: Reader,
+    Path((name, list)): Path<(String, String)>,
+) -> Result<Json<api::LeadImportUndo>, ApiError> {
+    let campaign = visible_campaign(&*reader.site()?, &name)?;
+    reader.require_level(4, "undoing a lead import")?;
+    reader.check_rate_limit()?;
+    let (import, key) = (reader.undoable_import(&campaign, &list)?, (reader.tenant(), campaign.clone()));
+    reader.propose(None, CrmChange::Task(TaskChange::UndoLeadImport { campaign, import: import.id })).await?;
+    let undo = |row: &CampaignRow| row.undo.as_deref().filter(|undo| undo.import.id == import.id).map(view::undo);
+    reader.wait_applied::<CampaignRow>(&key, |row| row.and_then(undo).is_some()).await;
+    reader.get::<CampaignRow>(&key).as_ref().and_then(undo).map(Json).ok_or_else(outcome_unknown)
 }
 
 pub async fn leads(

@@ -14,7 +14,7 @@ use strowger_model::number::E164;
 use strowger_model::outbound::personalisation::address_key;
 use strowger_model::outbound::task::{NewTask, OptOut, Task, TaskState, keys};
 use strowger_model::time::TimeMs;
-use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, parse_number};
+use strowger_service::crm::customers::{identifier_filter, invalid_body, non_blank, page_limit, parse_number};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::name_lookup::parse_id;
 use strowger_service::outbound::{dnc_repair, do_not_call};
@@ -30,7 +30,7 @@ pub async fn list(reader: Reader, Query(query): Query<TaskQuery>) -> Result<Json
     let (tenant, site) = (reader.tenant(), reader.site()?);
     let campaign = non_blank(query.campaign).map(|name| visible_campaign(&site, &name));
     let campaign = campaign.transpose()?;
-    let number = non_blank(query.number).map(|text| {
+    let number = identifier_filter("number", query.number)?.map(|text| {
         let number = numbering::e164(&site.numbering, &text).or_else(|| address_key(&text));
         number.ok_or_else(|| invalid_body("invalid phone number".to_owned()))
     });
@@ -72,6 +72,11 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Ta
         attempt_view.recording = cdr.and_then(|cdr| Some(cdr.recording?.into()));
     }
     Ok(Json(details))
+}
+
+pub async fn decision(reader: Reader, Path(id): Path<String>) -> Result<Json<api::TaskDecision>, ApiError> {
+    let (task, site): (Task, _) = (reader.find(&id)?, reader.site()?);
+    reader.blocking(move |reader| reader.task_decision(&site, &task)).await.map(Json)
 }
 
 pub async fn edit(
@@ -142,7 +147,7 @@ pub async fn list_dnc(
 ) -> Result<Json<Vec<api::OptOut>>, ApiError> {
     let client = dnc_client(&list, &reader)?;
     let tenant = reader.tenant();
-    let number = non_blank(query.number);
+    let number = identifier_filter("number", query.number)?;
     let number = number.map(|text| parse_dnc_entry(&reader, &text)).transpose()?;
     let after = non_blank(query.after);
     let after = after.map(|text| parse_dnc_entry(&reader, &text)).transpose()?;

@@ -59,7 +59,8 @@ pub async fn list(reader: Reader, Query(query): Query<RecordingQuery>) -> Result
     let limit = page_limit(query.last);
     let (zone, mask) = (reader.zone(), reader.mask.clone());
     let (from, to) = (parse_time(query.from.as_deref(), &zone)?, parse_time(query.to.as_deref(), &zone)?);
-    let number = query.number.as_deref().map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
+    let number = strowger_service::crm::customers::identifier_filter("number", query.number.clone())?;
+    let number = number.map(|text| NumberFilter::new(reader.site().ok(), &text).with_mask(mask));
     let list = reader.blocking(move |reader| {
         let has_number = |row: &RecordingRow| {
             number.as_ref().is_none_or(|number| {

@@ -12,7 +12,6 @@ use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::reader::Reader;
-use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 
 use super::recording;
 
@@ -62,12 +61,6 @@ pub async fn play(
     Body(request): Body<PlaybackTarget>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    // Agents may ring only their own phones.
-    let is_agent = matches!(reader.scope, AccessScope::Agent(..));
-    let at = ScopedResource::Extension(&request.at);
-    if is_agent && !reader.can_view(at) {
-        return Err(ApiError::not_found(format!("extension {}", request.at)));
-    }
     recording::play_on_phone(&reader, row.tenant, row.id, request.at).await
 }
 

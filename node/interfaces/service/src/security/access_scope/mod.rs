@@ -80,6 +80,15 @@ impl ClientScope {
     }
 }
 
+/// Why a login makes a phone ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RingPurpose {
+    /// To place a call from it.
+    Dial,
+    /// To hear a recording, a prompt or a live call on it.
+    Listen,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScopedResource<'a> {
     Agent(&'a str),
@@ -213,6 +222,27 @@ impl AccessScope {
         }
     }
 
+    /// The one rule for which phones a login may ring, whether to dial, to play audio or to monitor.
+    pub fn may_ring(&self, state: &State, number: &str, purpose: RingPurpose) -> bool {
+        let sites = || state.sites.values().map(|row| &row.site);
+        let owner = sites().find_map(|site| site.extensions.get(&Extension::from(number))?.client.as_ref());
+        let is_in_scope = self.can_view(state, ScopedResource::Extension(number));
+        match self {
+            Self::Everything | Self::Extension(_) => is_in_scope,
+            Self::Client(client) => owner.map_or(is_in_scope, |owner| *owner == client.name),
+            Self::Agent(agent, _) => {
+                is_in_scope || state.agents.values().any(|row| row.id == *agent && row.hot_desks_at(number))
+            }
+            // A token names no phone of its own, so a supervisor listens at any that is not somebody else's.
+            Self::Queues(..) => {
+                let mut agents = sites().flat_map(|site| site.agents.values());
+                let is_unassigned = owner.is_none()
+                    && agents.all(|spec| spec.extension.as_ref().is_none_or(|own| own.as_str() != number));
+                is_in_scope || purpose == RingPurpose::Listen && is_unassigned
+            }
+        }
+    }
+
     /// True for the configured extension of the agent, or of an agent who serves the queues. The sign-in extension does
     /// not count, since an agent can sign in anywhere.
     fn has_extension(&self, state: &State, number: &str) -> bool {
@@ -287,7 +317,7 @@ impl AccessScope {
             | code::HOLD_TOO_LONG
             | code::AGENT_HELP
             | code::OUTCOME_MISSING => self.can_view(state, ScopedResource::Agent(about)),
-            code::CAMPAIGN_IDLE => {
+            code::CAMPAIGN_IDLE | code::ABANDON_LIMIT_EXCEEDED | code::LIST_HELD => {
                 let name = CampaignName::from(about);
                 let mut sites = state.sites.values();
                 sites.any(|row| self.can_view_campaign(&row.site, &name))

@@ -189,6 +189,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         total_wait_ms: row.total_wait_ms(),
         talk_ms: row.talk_ms,
         wrap_ms: row.counted.iter().map(wrap_up_ms).sum(),
+        trunk_ms: row.trunk_ms(),
         queue: row.attribution().queue().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
         trunk: row.outbound_trunk().or(row.trunk.as_ref()).map(ToString::to_string),

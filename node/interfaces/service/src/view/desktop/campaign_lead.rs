@@ -1,19 +1,23 @@
-//! The lead of a campaign call: its columns on the desktop, in the agent script and in the screen pop URL.
+//! The lead of a call: its columns on the desktop, in the agent script and in the screen pop URL.
 //!
 //! Values are masked here, because the response filter recognises neither names nor URL-escaped numbers.
 
 use strowger_api as api;
 use strowger_model::encoding::decode_row;
-use strowger_model::ids::{AgentId, ClientName, QueueName};
-use strowger_model::number::DIGITS_MIN;
+use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, QueueName};
+use strowger_model::number::{DIGITS_MIN, E164};
+use strowger_model::outbound::contact::Contact;
 use strowger_model::outbound::lead::{Lead, is_heading};
 use strowger_model::outbound::list::LeadList;
 use strowger_model::outbound::task::{CallTask, Task, keys, read_task};
 use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
+use strowger_model::security::ownership::OwnershipHistory;
 use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_site::screen_pop_url::LEAD_NAMES;
 
+use crate::outbound::do_not_call::is_listed_for_agent;
 use crate::security::access_scope::AccessScope;
 
 /// Adds the campaign lead to a desk, whose script must already be set. Returns the masked lead, for use in the screen
@@ -70,16 +74,58 @@ pub(super) fn add_to_desk(
             .or_else(queue_url)
             .or_else(|| site.clients.get(client?)?.pop.clone());
     }
-    let columns = lead.columns.iter().cloned().map(|(title, value)| api::DeskField { title, value, link: None });
-    desk.tasks.lead = has_details.then(|| api::DeskCampaignLead {
-        name: lead.variable("name"),
-        external_id: lead.variable("external_id"),
-        columns: columns.collect(),
-    });
+    desk.tasks.lead = has_details.then(|| render(&lead));
     if has_details && !lead.name.is_empty() {
         identify_callee(desk, call);
     }
     Some(lead)
+}
+
+/// In a returned or manual call, shows the lead that a sale would close, and warns if a callee is on the DNC list.
+pub(super) fn add_open_lead(
+    rows: &dyn RowsRead,
+    desk: &mut api::Desk,
+    (site, history): (&Site, &OwnershipHistory),
+    (scope, mask): (&AccessScope, &Mask),
+    (number, customer): (Option<E164>, Option<&CustomerId>),
+) -> Option<()> {
+    let (call, agent) = (desk.call.as_ref()?, AgentId::from(desk.agent.as_str()));
+    let queue = call.queue.as_deref().map(QueueName::from);
+    let billed = call.client.as_ref().map(|client| ClientName::from(client.name.as_str()));
+    let client =
+        queue.as_ref().and_then(|queue| site.client_of_queue(queue)).or(billed.as_ref()).or(scope.login_client());
+    let is_manual = call.direction == "out" && queue.is_none();
+    desk.tasks.dnc =
+        is_manual && number.is_some_and(|number| is_listed_for_agent(rows, site, (client, Some(&agent)), number));
+    let contact = Contact {
+        id: call.id.as_str().parse::<CallId>().ok()?.0,
+        started_at: TimeMs::default(),
+        client,
+        queue: queue.as_ref(),
+        agent: Some(&agent),
+        number,
+        customer,
+        dialled: site.external_number(&call.to).filter(|_| !is_manual),
+    };
+    let is_current = |task: &Task| {
+        task.state.is_open() || task.contact_outcome.as_ref().is_some_and(|last| last.contact == contact.id)
+    };
+    let task = contact.leads(rows, site, history).into_iter().next().filter(is_current)?;
+    let is_foreign = scope.login_client().is_some_and(|own| task.client(site).is_some_and(|client| client != own))
+        || matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.can_view_task(site, &task);
+    let title = &site.campaign(&task.campaign).filter(|_| !is_foreign)?.title;
+    desk.tasks.open_in = Some(if title.is_empty() { task.campaign.to_string() } else { title.clone() });
+    desk.tasks.lead = Some(render(&masked(&task, mask)));
+    Some(())
+}
+
+fn render(lead: &Lead) -> api::DeskCampaignLead {
+    let columns = lead.columns.iter().cloned().map(|(title, value)| api::DeskField { title, value, link: None });
+    api::DeskCampaignLead {
+        name: lead.variable("name"),
+        external_id: lead.variable("external_id"),
+        columns: columns.collect(),
+    }
 }
 
 /// For a lead with a name, drops the name prompt, and after a transfer shows the lead's number instead of the

@@ -24,7 +24,7 @@ use strowger_model::call::cdr::read_cdr;
 use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::call_state::CallState;
 use strowger_model::conversation::Medium;
-use strowger_model::crm::customer::customers_by_number;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
 use strowger_model::desktop::notes::WrapUpSummary;
 use strowger_model::desktop::session::LastCall;
 use strowger_model::ids::{
@@ -34,7 +34,7 @@ use strowger_model::number::E164;
 use strowger_model::outbound::lead::Lead;
 use strowger_model::outbound::task::CallTask;
 use strowger_model::ports::RowsRead;
-use strowger_model::security::ownership::NameKind;
+use strowger_model::security::ownership::{NameKind, OwnershipHistory};
 use strowger_model::site::{OutcomeRule, QueueSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
@@ -89,6 +89,8 @@ pub struct DeskLookups {
     task: Option<TaskId>,
     /// The task for which the call was dialled, even if it has since been transferred.
     dialled_for: Option<CallTask>,
+    /// For the leads of a call that no campaign placed.
+    history: Arc<OwnershipHistory>,
     /// Recordings that a supervisor has marked.
     reviewed: Vec<RecordingId>,
     /// The agent is on a queue call, which counts as answered but has no talk time yet.
@@ -128,6 +130,7 @@ pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Opti
         has_cases: true,
         task: None,
         dialled_for: None,
+        history: state.ownership_history(&agent.tenant),
         reviewed: agent.desktop.reviewed.clone(),
         is_on_queue_call: agent_activity::is_on_queue_call(state, agent),
     };
@@ -766,7 +769,12 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, lookups: DeskLoo
     }
     tasks::exclude_unavailable_tasks(rows, desk, (&lookups.site.tenant, lookups.today.0.from));
     let customer = record.as_ref().and_then(|record| record.customer.clone());
-    let customer = customer.or(lookups.customer);
+    // A manual call may have no client, and so match the customer of a client that this login does not work for.
+    let is_visible = |id: &CustomerId| {
+        let client = lookups.scope.login_client();
+        client.is_none() || read_customer(rows, &lookups.site.tenant, id).is_none_or(|row| row.is_visible_to(client))
+    };
+    let customer = customer.or(lookups.customer).filter(is_visible);
     let started = record.as_ref().map_or(lookups.started_at, |record| record.started_at);
     let now = lookups.today.0.from;
     let dialled_for = lookups.dialled_for.or_else(|| record.as_ref()?.task.clone());
@@ -774,7 +782,7 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, lookups: DeskLoo
         let tenant = &lookups.site.tenant;
         let matches = lookups.number.map(|number| customers_by_number(rows, tenant, number));
         let mut matches = matches.unwrap_or_default();
-        matches.retain(|customer| customer.is_visible_to(lookups.client.as_ref()));
+        matches.retain(|customer| customer.is_visible_to(lookups.client.as_ref().or(lookups.scope.login_client())));
         desk.screen_pop = customer_screen_pop(rows, &lookups.site, customer.as_ref(), &matches);
         let offer = record.map_or(lookups.offer, |record| record.summary.offer_segment);
         apply_offer(desk, &lookups.site, offer.as_deref());
@@ -796,8 +804,14 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, lookups: DeskLoo
     desk.unread_reviews = super::quality::unread(rows, &lookups.site, &lookups.scope, &agent);
     let external_id = customer.as_ref();
     let external_id = external_id.and_then(|id| lookups.site.external_id(external_crm(desk, &lookups.site), id));
-    let lead = dialled_for
-        .and_then(|task| campaign_lead::add_to_desk(rows, desk, &lookups.site, (&lookups.scope, mask), &task));
+    let viewer = (&lookups.scope, mask);
+    let lead =
+        dialled_for.as_ref().and_then(|task| campaign_lead::add_to_desk(rows, desk, &lookups.site, viewer, task));
+    if dialled_for.is_none() {
+        let last_number = || lookups.remote_number.parse().ok().filter(|_| lookups.can_create_customer);
+        let person = (lookups.number.or_else(last_number), customer.as_ref());
+        campaign_lead::add_open_lead(rows, desk, (&lookups.site, &lookups.history), viewer, person);
+    }
     expand_pop_url(desk, external_id, lead.as_ref(), &lookups.remote_number, mask);
     desk.today = read_today(rows, lookups.today, lookups.is_on_queue_call);
 }

@@ -155,6 +155,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found.extend(emergency::findings(state, now));
     found.extend(crate::view::acd::outages::findings(state));
     found.extend(crate::view::targets::findings(state));
+    found.extend(crate::view::outbound::dialer::findings(state));
     found.extend(crate::view::clients::quotas::findings(state));
     found.extend(crate::view::conversation::findings(state));
     trunk_findings(state, &mut found);

@@ -6,9 +6,11 @@ use strowger_model::limits::{COMPLIANCE_DAYS, DAY_MS};
 use strowger_model::outbound::compliance::ComplianceRow;
 use strowger_model::site::DiallingMode;
 use strowger_model::time::TimeMs;
+use strowger_platform::operator_error::code;
 use strowger_state::State;
 
 use crate::view::count;
+use crate::view::operations::alarms::Finding;
 
 /// The live statistics of a predictive campaign.
 pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u32) -> Option<api::Dialer> {
@@ -24,6 +26,33 @@ pub(crate) fn live_stats(state: &State, key: &TenantKey<CampaignName>, today: u3
         abandon_percent: percent(abandoned, answered),
         abandon_max_percent: spec.dialer.abandon_max_percent.into(),
     })
+}
+
+/// Campaigns above their abandon limit, and lists that are held for their invalid numbers.
+pub(crate) fn findings(state: &State) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (key, row) in state.campaigns.iter() {
+        let Some((site, spec)) = state.site(&key.0).zip(state.campaign_spec(key)) else {
+            continue;
+        };
+        let (answered, abandoned) = row.dialer.counts_on(site.tariff.periods(state.meta.now).day);
+        let (name, limit) = (&key.1, spec.dialer.abandon_max_percent);
+        if abandoned * 100 > answered * u64::from(limit) {
+            let what = format!(
+                "campaign {name} has abandoned {abandoned} of {answered} answered calls, above its limit of {limit}%"
+            );
+            let next = "it dials progressively until the rate is within the limit; see `strowger campaign compliance`";
+            found.push(Finding::new(code::ABANDON_LIMIT_EXCEEDED, name, what, next).warning());
+        }
+    }
+    for (id, open) in state.held_lists() {
+        if let Some(list) = state.lead_lists.values().find(|list| list.id == id && list.counts.tasks.remaining() > 0) {
+            let what = format!("list {} of campaign {} is held: {}", list.name, list.campaign, open.reason);
+            let next = "check the list's numbers; if they are valid, contact the carrier";
+            found.push(Finding::new(code::LIST_HELD, &list.campaign, what, next).since(open.since).warning());
+        }
+    }
+    found
 }
 
 /// The compliance report for these days: by period, or else by day.
@@ -54,7 +83,7 @@ pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance
 }
 
 /// A percentage, rounded up so that an exceeded limit never appears to be met.
-fn percent(part: u64, total: u64) -> Option<f64> {
+pub(super) fn percent(part: u64, total: u64) -> Option<f64> {
     let hundredths = (total > 0).then(|| (part * 10_000).div_ceil(total))?;
     Some(f64::from(u32::try_from(hundredths).ok()?) / 100.0)
 }

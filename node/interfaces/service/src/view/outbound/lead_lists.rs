@@ -2,6 +2,7 @@
 
 use strowger_api as api;
 use strowger_model::ids::{CampaignName, TaskId, TenantId};
+use strowger_model::outbound::import_journal::LeadUndo;
 use strowger_model::outbound::lead::Lead;
 use strowger_model::outbound::list::{LeadList, SweepAction, read_lists};
 use strowger_model::outbound::task::keys;
@@ -45,6 +46,18 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
         results,
         recycled: row.recycled,
         not_recycled: row.not_recycled,
+    }
+}
+
+pub fn undo(row: &LeadUndo) -> api::LeadImportUndo {
+    api::LeadImportUndo {
+        list: row.import.list_name.clone(),
+        imported_at: row.import.at.into(),
+        running: row.is_running(),
+        removed: row.removed,
+        restored: row.restored,
+        dnc_removed: row.dnc_removed,
+        kept: row.kept,
     }
 }
 

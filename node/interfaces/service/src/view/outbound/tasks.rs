@@ -5,8 +5,10 @@ use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::formula::ExplanationLine;
 use strowger_model::ids::{AgentId, CampaignName, TaskId, TenantId};
 use strowger_model::limits::TASKS_SCANNED_PER_CONTACT;
+use strowger_model::number::E164;
 use strowger_model::outbound::campaign::ListScan;
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::outbound::lead::LeadClosure;
 use strowger_model::outbound::personalisation::is_address_key;
 use strowger_model::outbound::task::{Attempt, CallTask, OptOut, Task, TaskState, keys, read_task};
 use strowger_model::ports::{RowsRead, Table};
@@ -33,6 +35,17 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
         _ if state.is_campaign_active(site, name, spec) => "calling",
         _ => "closed",
     };
+    let caller_id = |number: &E164| {
+        let usage = row.and_then(|row| row.caller_ids.get(number)).copied().unwrap_or_default();
+        api::CampaignCallerId {
+            caller_id: number.to_string(),
+            calls_today: state.calls_with_caller_id(&site.tenant, *number, today).into(),
+            dialled: usage.dialled,
+            answered: usage.answered,
+            answer_percent: super::dialer::percent(usage.answered, usage.dialled),
+        }
+    };
+    let undo = row.and_then(|row| row.undo.as_deref());
     api::Campaign {
         name: name.to_string(),
         title: spec.title.clone(),
@@ -73,6 +86,8 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
         calls_today: row.map_or(0, |row| row.calls_on(today)).into(),
         calls_per_day: spec.calls_per_day.map(u64::from),
         last_run: row.and_then(|row| row.scan.as_ref()).map(campaign_run),
+        caller_ids: spec.caller_ids.numbers.iter().map(caller_id).collect(),
+        undo: undo.filter(|undo| state.is_current_generation(&site.tenant, name, undo.import.id)).map(lead_lists::undo),
     }
 }
 
@@ -152,6 +167,10 @@ pub fn task(row: &Task) -> api::Task {
         changed_at: row.changed_at.into(),
         reached: row.is_reached,
         result: row.lead_result().to_owned(),
+        contact_outcome: row
+            .final_outcome()
+            .filter(|_| row.lead.closed == Some(LeadClosure::OtherContact))
+            .map(str::to_owned),
         lead: lead_lists::lead(&row.lead),
         attempts: row.attempts.iter().map(attempt).collect(),
     }
