@@ -115,7 +115,12 @@ impl Cluster {
         Self::with_nodes(nodes, &binaries::dir(), site, prepare)
     }
 
-    fn with_nodes(nodes: u8, bin_dir: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
+    pub fn with_nodes(
+        nodes: u8,
+        bin_dir: &Path,
+        site: &str,
+        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
+    ) -> Self {
         let mut daemon = Command::new(binaries::path_in(bin_dir, "strowgerd"));
         let network = Network::isolated();
         let dir = tempfile::tempdir().expect("temporary directory");

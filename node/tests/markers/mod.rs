@@ -5,6 +5,7 @@
 //! yields no valid request for an operation.
 
 mod bulk;
+mod calls;
 mod contract;
 mod events;
 mod expiry;

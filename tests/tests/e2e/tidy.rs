@@ -209,6 +209,17 @@ fn only_documented_modules_bypass_access_scope_checks() {
 }
 
 #[test]
+fn cti_requests_read_only_through_the_scoped_reader() {
+    for (path, text) in read_files(&[".rs"]) {
+        // The hub scopes each event as it fans out, and the listener reads only its own settings.
+        let is_request = |file: &&str| !["hub.rs", "listener.rs"].contains(file);
+        if path.strip_prefix("node/interfaces/cti/src/").filter(is_request).is_some() {
+            assert!(!text.replace(char::is_whitespace, "").contains("state.read()"), "{path}: use a Reader");
+        }
+    }
+}
+
+#[test]
 fn no_leftover_markers_or_debug_macros() {
     // Escaped, so that this file does not match itself.
     let markers = ["TO\u{44}O", "FIX\u{4d}E", "db\u{67}!(", "unimplemente\u{64}!(", "tod\u{6f}!("];

@@ -124,7 +124,9 @@ impl Engine {
                     .iter()
                     .all(|existing| existing.client != entry.client || existing.is_from_sms() && !entry.is_from_sms())
                 {
-                    self.add_to_dnc(rows, (tenant, entry.client.as_ref()), number, (entry.reason.clone(), entry.call));
+                    // The entry's call was not with this number, so it must not pull in that number's household.
+                    let add = if self.has_level(4) { Self::add_dnc_entry } else { Self::add_to_dnc };
+                    add(self, rows, (tenant, entry.client.as_ref()), number, (entry.reason.clone(), entry.call));
                 }
             }
         }

@@ -94,6 +94,7 @@ impl Engine {
             lead: Default::default(),
             contact_outcome: None,
             import: None,
+            agreed_at: None,
         };
         let call_tasks = task.attempts.iter().map(|attempt| (attempt.call, call_task(&task, attempt))).collect();
         self.write_task(rows, None, task);

@@ -187,6 +187,7 @@ impl Engine {
             lead: Default::default(),
             contact_outcome: None,
             import: None,
+            agreed_at: None,
         }
     }
 

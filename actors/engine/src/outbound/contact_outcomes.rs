@@ -127,7 +127,7 @@ impl Engine {
             Some(Box::new(ContactOutcome { contact: contact.id, name: name.to_owned(), is_conversion, before }));
         task.is_reached = true;
         // As in a campaign call, a time that was agreed in this contact overrides the outcome's rule.
-        if task.agreed_callback.is_some() && task.changed_at >= contact.started_at {
+        if task.agreed_callback.is_some() && task.agreed_at >= Some(contact.started_at) {
             return;
         }
         match effect {

@@ -99,9 +99,13 @@ impl Engine {
             Some(live) => (live.task.clone(), live.customer.clone()),
             None => self.ended_call_cdr(rows, call).map(|cdr| (cdr.task, cdr.customer))?,
         };
-        if let Some(mut lead) = task.and_then(|task| read_task(rows, tenant, task.id)) {
-            lead.customer = customer.or(lead.customer);
-            return Some(Person::of_task(rows, site, &lead));
+        if let Some(lead) = task.and_then(|task| read_task(rows, tenant, task.id)) {
+            let mut person = Person::of_task(rows, site, &lead);
+            // The agent may have identified a customer that the lead does not name.
+            if customer.is_some() {
+                person.numbers.extend(Person::of_task(rows, site, &Task { customer, ..lead }).numbers);
+            }
+            return Some(person);
         }
         let client = self.client_of_call(rows, tenant, (call, None));
         Some(Person::of_number(rows, site, client.as_ref(), (Some(number), customer.as_ref())))
@@ -123,7 +127,7 @@ impl Engine {
     }
 
     /// Writes one DNC entry, closes the tasks that it blocks, and cancels their unanswered calls.
-    fn add_dnc_entry(
+    pub(crate) fn add_dnc_entry(
         &mut self,
         rows: &mut dyn Rows,
         (tenant, client): (&TenantId, Option<&ClientName>),

@@ -9,10 +9,12 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CampaignName, ListId, TaskId, TenantId, TenantKey};
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::outbound::import_journal::{LeadChange, LeadImport, LeadJournalRow, LeadUndo, journal_key};
+use strowger_model::outbound::import_journal::{
+    LeadChange, LeadImport, LeadJournalRow, LeadUndo, journal_key, task_journal_key,
+};
 use strowger_model::outbound::lead::{Lead, LeadClosure};
 use strowger_model::outbound::list::ListError;
-use strowger_model::outbound::task::{OptOut, Task, TaskState, keys, read_task};
+use strowger_model::outbound::task::{OptOut, Task, TaskState, is_do_not_call, keys, read_task};
 use strowger_model::ports::{Rows, Table};
 use strowger_state::outbound::ActiveImport;
 use strowger_state::store::read_row;
@@ -66,9 +68,12 @@ impl Engine {
         let active = self.state.batch.tasks.import.as_mut()?;
         task.import = active.import.as_ref().map(|import| import.id);
         let import = task.import?;
+        // A lead that the import has only confirmed names it too, but has no previous row yet.
+        let is_only_confirmed =
+            |id: TaskId| id.0 < import && rows.get(Table::LeadJournal, &task_journal_key(import, id)).is_none();
         match before {
             None => active.marked.push((task.id, None)),
-            Some(before) if before.import != task.import => {
+            Some(before) if before.import != task.import || is_only_confirmed(task.id) => {
                 let change = LeadChange::Task(Box::new(before.clone()));
                 self.append_lead_journal(rows, (&task.tenant, &task.campaign), import, change);
             }
@@ -275,6 +280,12 @@ impl Engine {
         if !before.lists().all(exists) {
             return;
         }
+        // A corrected number starts with a full set of attempts.
+        let is_unchanged_since = task.attempts.len() == before.attempts.len()
+            && (task.agreed_callback, &task.contact_outcome) == (before.agreed_callback, &before.contact_outcome);
+        if is_unchanged_since && task.numbers() != before.numbers() {
+            task.tries = before.tries;
+        }
         let Lead { closed, recycled_attempts, renewed_at, .. } = task.lead;
         task.lead = Lead { closed, recycled_attempts, renewed_at, ..before.lead.clone() };
         (task.number, task.is_main_number, task.data) = (before.number, before.is_main_number, before.data.clone());
@@ -285,7 +296,13 @@ impl Engine {
     }
 
     fn restore_status(&self, rows: &dyn Rows, before: &Task, task: &mut Task) {
-        let is_listed = || self.site(&task.tenant).is_none_or(|site| self.dnc_entry_of(rows, site, task).is_some());
+        // The person's other leads may not be restored yet, so their numbers are left to the contact gate.
+        let is_listed = || {
+            let site = self.site(&task.tenant);
+            site.is_none_or(|site| {
+                task.known_numbers().iter().any(|key| is_do_not_call(rows, site, &task.campaign, *key))
+            })
+        };
         let was_closed = match task.state {
             TaskState::DoNotCall => before.state != TaskState::DoNotCall && !is_listed(),
             _ => task.lead.closed == Some(LeadClosure::FileStatus) && before.lead.closed != task.lead.closed,

@@ -179,9 +179,9 @@ impl Engine {
                     .clone()
                     .flat_map(|other| &other.lead.memberships)
                     .flat_map(|membership| &membership.numbers);
-                for number in
-                    same_id.flat_map(Task::numbers).chain(membership_numbers.copied()).chain(row_numbers).chain(address)
-                {
+                // As with an opt-out in a call, the lead's former numbers are covered too.
+                let numbers = same_id.flat_map(if level >= 4 { Task::known_numbers } else { Task::numbers });
+                for number in numbers.chain(membership_numbers.copied()).chain(row_numbers).chain(address) {
                     self.add_to_dnc(rows, list, number, (LEAD_FILE_DNC_REASON.to_owned(), None));
                 }
             }
@@ -260,7 +260,8 @@ impl Engine {
             return RowResult::DoNotCall;
         }
         if self.has_level(4)
-            && let [stored] = &mut matches[..]
+            && let [stored, older @ ..] = &mut matches[..]
+            && older.iter().all(|other| !other.state.is_open() && (!other.is_finished() || is_exhausted(other)))
             && is_exhausted(stored)
             && task.has_same_id(stored)
             && task.numbers().iter().any(|number| !stored.known_numbers().contains(number))
@@ -419,9 +420,11 @@ impl Engine {
         if is_marked_dnc {
             self.copy_status(&mut task, &row.lead);
         }
+        if task.state != TaskState::DoNotCall || self.has_level(4) {
+            task.remember_numbers(row.known_numbers());
+        }
         if task.state != TaskState::DoNotCall {
             task.state = TaskState::DoNotCall;
-            task.remember_numbers(row.known_numbers());
             self.task_event("task.never", &task, before.call());
         }
         if task != before {

@@ -247,6 +247,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("LeadBatch.run", 4),
     ("LeadsImported.shared", 4),
     ("OpenBreaker.list", 4),
+    ("Task.agreed_at", 4),
     ("Task.contact_outcome", 4),
     ("Task.import", 4),
 ];

@@ -11,6 +11,8 @@ use crate::number::E164;
 use crate::outbound::task::{OptOut, Task};
 use crate::time::TimeMs;
 
+const TASK_ROWS: u8 = 2;
+
 /// An import that can be undone. It may consist of many commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadImport {
@@ -80,7 +82,7 @@ impl LeadJournalRow {
     pub fn position(&self) -> (u8, u64) {
         match &self.change {
             LeadChange::Dnc { number, .. } => (1, u64::from_be_bytes(number.to_be_bytes())),
-            LeadChange::Task(task) => (2, task.id.0),
+            LeadChange::Task(task) => (TASK_ROWS, task.id.0),
             LeadChange::Marked(leads) => (3, leads.first().map_or(0, |(id, _)| id.0)),
         }
     }
@@ -92,4 +94,9 @@ impl LeadJournalRow {
 
 pub fn journal_key(import: u64, (kind, item): (u8, u64)) -> Vec<u8> {
     [&import.to_be_bytes()[..], &[kind], &item.to_be_bytes()].concat()
+}
+
+/// The key of a task's previous row.
+pub fn task_journal_key(import: u64, task: TaskId) -> Vec<u8> {
+    journal_key(import, (TASK_ROWS, task.0))
 }

@@ -198,6 +198,7 @@ impl Task {
             response: Default::default(),
             refunds: Default::default(),
             import: None,
+            agreed_at: None,
             lead: Lead {
                 list: None,
                 memberships: Vec::new(),

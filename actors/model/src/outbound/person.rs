@@ -39,12 +39,14 @@ impl Person {
     pub fn resolve(rows: &(impl RowsRead + ?Sized), site: &Site, known: Identifiers<'_>) -> Self {
         let tenant = &site.tenant;
         let named = known.customer.and_then(|id| read_customer(rows, tenant, id));
-        let customer = named
-            .filter(|customer| customer.is_visible_to(known.client))
-            .or_else(|| sole_customer(rows, site, known.client, *known.numbers.first()?));
+        let mut customers = Vec::from_iter(named.filter(|customer| customer.is_visible_to(known.client)));
+        if customers.is_empty() {
+            customers
+                .extend(known.numbers.iter().filter_map(|number| sole_customer(rows, site, known.client, *number)));
+        }
         let mut numbers = BTreeSet::from_iter(known.numbers);
-        numbers.extend(customer.iter().flat_map(|customer| &customer.profile.numbers));
-        let customer = customer.map(|customer| customer.profile.id);
+        numbers.extend(customers.iter().flat_map(|customer| &customer.profile.numbers));
+        let customer = customers.into_iter().next().map(|customer| customer.profile.id);
         let by_number = numbers.iter().map(|number| keys::by_number(tenant, *number));
         let tasks: BTreeMap<_, _> = by_number
             .chain(customer.iter().map(|id| keys::by_customer(tenant, id)))

@@ -160,6 +160,9 @@ pub struct Task {
     /// The last import that changed or confirmed it, if that can be undone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub import: Option<u64>,
+    /// When `agreed_callback` was agreed.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agreed_at: Option<TimeMs>,
 }
 
 impl Task {

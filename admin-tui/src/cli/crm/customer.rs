@@ -9,7 +9,7 @@ use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord, ops};
 
 use super::export::{self, ExportArgs};
 use super::gdpr;
-use super::import::{self, ImportArgs};
+use super::import::{self, CustomerImportArgs};
 use super::merge::{self, MergeArgs};
 use super::record::{fetch_kind, history, parse_assignment};
 use super::segments::{format_profile, print_funnel};
@@ -28,7 +28,7 @@ pub enum CustomerVerb {
     /// Import customers from a file with the columns id, name, tier, tags, number, owner, client; other columns
     /// become custom fields. Rejected rows are skipped and cause exit code 1. For contact history, see `record
     /// import contact`
-    Import(ImportArgs),
+    Import(CustomerImportArgs),
     /// Export all customers to a re-importable .xlsx or .csv file
     Export(ExportArgs),
     /// List the rows a CRM sync rejected, with reasons, 1,000 per page
@@ -175,7 +175,9 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
         CustomerVerb::Visit(args) => super::visit::run(session, args),
         CustomerVerb::Merge(args) => merge::run(session, &args),
-        CustomerVerb::Import(args) => import::run(session, &fetch_kind(session, CUSTOMER)?, &args),
+        CustomerVerb::Import(CustomerImportArgs { args, include_erased }) => {
+            import::run(session, &fetch_kind(session, CUSTOMER)?, &args, include_erased)
+        }
         CustomerVerb::Export(args) => export::run(session, &fetch_kind(session, CUSTOMER)?, &args),
         CustomerVerb::History { id, at, period } => with_customer(session, &id, |id| {
             history(session, ops::customer_history(id).params(&period.query()), at.clone())

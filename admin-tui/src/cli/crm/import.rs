@@ -39,8 +39,17 @@ pub struct ImportArgs {
     overwrite: bool,
 }
 
+#[derive(Debug, clap::Args)]
+pub struct CustomerImportArgs {
+    #[command(flatten)]
+    pub args: ImportArgs,
+    /// Also import people who were erased
+    #[arg(long)]
+    pub include_erased: bool,
+}
+
 /// Imports customers, or records of a type.
-pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Failure> {
+pub fn run(session: &Session, kind: &Kind, args: &ImportArgs, include_erased: bool) -> Result<Exit, Failure> {
     let (file, is_customer) = (&args.table, kind.name == CUSTOMER);
     let failed = |error| file.failure(error);
     let (source, options) = (file.source()?, file.options(session, &args.notation)?);
@@ -54,10 +63,15 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     let columns = CustomerColumns::from_table(&table, &options.locale);
     let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
     let id = import_id(&source, &file.file, &subject).map_err(failed)?;
+    let mut upload =
+        json!({"import": id, "offset": 0, "rows": [], "columns": columns.names(), "overwrite": args.overwrite});
+    if include_erased {
+        upload["include_erased"] = true.into();
+    }
     let import = Import {
         session,
         table: &table,
-        upload: json!({"import": id, "offset": 0, "rows": [], "columns": columns.names(), "overwrite": args.overwrite}),
+        upload,
         customers: is_customer.then_some(columns),
         rejects: Rejects::new(file, &table),
         seen: HashMap::new(),

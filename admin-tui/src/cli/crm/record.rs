@@ -94,7 +94,7 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
         RecordVerb::History { kind, id, at, period } => {
             history(session, ops::record_history(&kind, &id).params(&period.query()), at)
         }
-        RecordVerb::Import { kind, args } => import::run(session, &resolve_kind(session, &kind)?, &args),
+        RecordVerb::Import { kind, args } => import::run(session, &resolve_kind(session, &kind)?, &args, false),
         RecordVerb::Export { kind, args } => export::run(session, &resolve_kind(session, &kind)?, &args),
     }
 }

@@ -297,6 +297,9 @@ pub struct CustomerUpload {
     /// Overwrite every listed column, even with empty or unchanged values.
     #[serde(default)]
     pub overwrite: bool,
+    /// Also import people who were erased. Otherwise their rows are rejected.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_erased: bool,
 }
 
 /// A customer import row.

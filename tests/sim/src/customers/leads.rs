@@ -1,5 +1,5 @@
-//! Two campaigns with shared agents, whose overlapping lead lists are imported, paused, recycled, expired and deleted
-//! at random. The `forbidden-call` check uses only the dialled numbers and carrier responses.
+//! Two campaigns with shared agents, whose overlapping lead lists are imported, paused, recycled, expired, deleted
+//! and undone at random. The `forbidden-call` check uses only the dialled numbers and carrier responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,12 +84,17 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
             results: ["answered", "busy", "no_answer", "machine", "cancelled", "expired"].map(str::to_owned).to_vec(),
             ..RecycleFilter::default()
         }),
-        _ => return Some(import(world, campaign, name, person)),
+        (11, _) => {
+            let imports = &state.campaigns.get(&(tenant(), campaign.into()))?.imports;
+            let import = imports.iter().rfind(|import| import.list_name == name)?.id;
+            return Some(TaskChange::UndoLeadImport { campaign: campaign.into(), import });
+        }
+        _ => return Some(import(world, (campaign, name), person, state.has_level(4))),
     };
     Some(TaskChange::ChangeList { campaign: campaign.into(), list: list?.id, change })
 }
 
-fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskChange {
+fn import(world: &mut World, (campaign, list): (&str, &str), person: u64, can_undo: bool) -> TaskChange {
     let first = world.rng.range(0, PHONES - 1);
     let mut numbers = (0..PHONES).filter_map(|n| number(person, (first + n) % PHONES));
     let mut new = NewLead::from(NewTask {
@@ -110,6 +115,7 @@ fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskCha
     }
     TaskChange::Import(LeadBatch {
         recycle: world.rng.chance_per_mille(300),
+        run: can_undo.then(|| world.now() / NEW_PERSON_MS),
         ..LeadBatch::new(campaign.into(), list, vec![new])
     })
 }

@@ -2,5 +2,6 @@
 
 pub(crate) mod agentless;
 mod amd;
+mod collections;
 mod dialer;
 mod lead_lists;

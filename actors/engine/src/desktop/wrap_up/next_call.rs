@@ -91,6 +91,7 @@ impl Engine {
     ) {
         let mut task = before.clone();
         task.agreed_callback = Some(at);
+        task.agreed_at = self.has_level(4).then_some(self.state.meta.now);
         task.agent = agent;
         task.is_last = false;
         if task.call().is_none() {

@@ -23,11 +23,11 @@ fn world() -> World {
     world_with(|_, spec| (spec.attempts, spec.calls_per_customer) = (1, 10))
 }
 
-fn number(n: u32) -> E164 {
+pub fn number(n: u32) -> E164 {
     format!("+86106234{n:04}").parse().expect("a number")
 }
 
-fn lead(id: &str, numbers: &[u32]) -> NewLead {
+pub fn lead(id: &str, numbers: &[u32]) -> NewLead {
     let mut new = NewLead::from(new_task(&number(numbers[0]).to_string()));
     new.lead.alternates = numbers[1..].iter().copied().map(number).collect();
     new.lead.id_hash = (!id.is_empty()).then(|| id_hash(id));
@@ -35,11 +35,11 @@ fn lead(id: &str, numbers: &[u32]) -> NewLead {
     new
 }
 
-fn lead_with_action(action: LeadAction, id: &str, numbers: &[u32]) -> NewLead {
+pub fn lead_with_action(action: LeadAction, id: &str, numbers: &[u32]) -> NewLead {
     NewLead { action, ..lead(id, numbers) }
 }
 
-fn import(world: &mut World, name: &str, leads: impl IntoIterator<Item = NewLead>) -> LeadsImported {
+pub fn import(world: &mut World, name: &str, leads: impl IntoIterator<Item = NewLead>) -> LeadsImported {
     let batch = LeadBatch::new("check".into(), name, Vec::from_iter(leads));
     match change(world, TaskChange::Import(batch)) {
         Reply::Task(TaskReply::Imported(imported)) => *imported,
@@ -47,23 +47,23 @@ fn import(world: &mut World, name: &str, leads: impl IntoIterator<Item = NewLead
     }
 }
 
-fn lists(world: &World) -> Vec<LeadList> {
+pub fn lists(world: &World) -> Vec<LeadList> {
     read_lists(&world.replica.rows, &tenant(), &"check".into())
 }
 
-fn change_list(world: &mut World, index: usize, operation: ListChange) {
+pub fn change_list(world: &mut World, index: usize, operation: ListChange) {
     let (_, campaign, list) = lists(world)[index].list_key();
     assert_eq!(change(world, TaskChange::ChangeList { campaign, list, change: operation }), Reply::Done);
     check_counts(world);
 }
 
-fn settings_change(edit: impl FnOnce(&mut ListSettings)) -> ListChange {
+pub fn settings_change(edit: impl FnOnce(&mut ListSettings)) -> ListChange {
     let mut settings = ListSettings::default();
     edit(&mut settings);
     ListChange::Set(settings)
 }
 
-fn recycle(results: &str) -> ListChange {
+pub fn recycle(results: &str) -> ListChange {
     ListChange::Recycle(RecycleFilter {
         results: results.split(' ').map(str::to_owned).collect(),
         ..RecycleFilter::default()
@@ -72,7 +72,7 @@ fn recycle(results: &str) -> ListChange {
 
 /// Dials every due lead, ending each call as busy, and asserts the order.
 #[track_caller]
-fn assert_dials(world: &mut World, expected: &[u32]) {
+pub fn assert_dials(world: &mut World, expected: &[u32]) {
     let mut dialled = Vec::new();
     loop {
         let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled: false };

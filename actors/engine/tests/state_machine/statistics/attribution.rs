@@ -131,6 +131,20 @@ fn campaign_calls_are_attributed_to_their_queue_and_client() {
 }
 
 #[test]
+fn sale_that_two_agents_record_counts_once() {
+    let mut world = world_with(|_, campaign| campaign.content.conversion = vec!["order".to_owned()]);
+    let (call, customer, amy) = connect(&mut world, true);
+    refer(&mut world, call, amy, "1002");
+    answer_all(&mut world, call);
+    set_outcome(&mut world, call, Some("amy"), "order");
+    hang_up(&mut world, call, customer);
+    set_outcome(&mut world, call, Some("bob"), "order");
+    assert_eq!(orders(&world), (1, 1));
+    set_outcome(&mut world, call, Some("bob"), "later");
+    assert_eq!(orders(&world), (1, 1), "Amy's sale stands");
+}
+
+#[test]
 fn agentless_calls_belong_to_the_campaigns_queue() {
     let mut world = agentless::ivr_campaign(|_| {});
     tasks::add(&mut world, CUSTOMER);

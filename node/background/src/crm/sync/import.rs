@@ -16,6 +16,7 @@ use strowger_model::ports::RowsRead;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::crm::customers::profile_from_line;
+use strowger_service::crm::erased_people::ErasedPeople;
 use strowger_service::outbound::do_not_call;
 use tokio::runtime::Handle;
 
@@ -34,6 +35,7 @@ pub struct SyncImporter<'o> {
     pub job: &'o SyncJob,
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
+    erased: ErasedPeople,
     deadline: Instant,
     /// Hashes of the ids received so far.
     seen: HashSet<u64>,
@@ -52,6 +54,7 @@ impl<'o> SyncImporter<'o> {
             job,
             runtime: Handle::current(),
             rows: context.cluster.rows(),
+            erased: ErasedPeople::read(context, &*context.cluster.rows(), &job.tenant),
             deadline: Instant::now() + limits::SYNC_TIMEOUT,
             seen: HashSet::new(),
             hasher: RandomState::new(),
@@ -140,6 +143,10 @@ impl<'o> SyncImporter<'o> {
         }
         let profile = profile_from_line(&self.job.site, row).map_err(with_id)?;
         self.opt_outs.extend(do_not_call::unlisted_numbers(&*self.rows, &self.job.tenant, &profile));
+        if self.erased.would_restore(&*self.rows, &profile) {
+            // The reason is stored, so it must not name them.
+            return Err("this person was erased; delete them in the source, or add the customer again".to_owned());
+        }
         let existing = read_customer(&*self.rows, &self.job.tenant, &profile.id);
         if let Some(existing) = existing {
             if existing.source_hashes.get(&self.batch.import) == Some(&profile.digest()) {

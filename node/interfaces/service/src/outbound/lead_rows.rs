@@ -27,7 +27,7 @@ use strowger_model::site::Site;
 use strowger_site::lead_zones::LeadZones;
 
 use crate::crm::customers::non_blank;
-use crate::crm::erased_people::ErasedPeople;
+use crate::crm::erased_people::{ErasedPeople, HELD_FOR_REVIEW};
 use crate::reader::Reader;
 use crate::security::access_scope::ScopedResource;
 
@@ -117,17 +117,12 @@ impl LeadParser<'_> {
         let mut numbers = task.number.iter().chain(&lead.alternates).chain(&lead.other_numbers);
         let mut emails = lead.emails.iter().chain(task.data.values.get(EMAIL));
         let recipient = task.number.or_else(|| address_key(task.data.values.get(EMAIL)?));
-        let is_erased = numbers.any(|number| erased.has_number(*number) && !is_back(*number))
-            || emails.any(|address| erased.has_email(address)) && !recipient.is_some_and(is_back);
+        let is_erased = numbers.any(|number| erased.has_number(self.client(), *number) && !is_back(*number))
+            || emails.any(|address| erased.has_email(self.client(), address)) && !recipient.is_some_and(is_back);
         match action {
             _ if !is_erased => {}
             LeadAction::DoNotCall | LeadAction::Suppress => *action = LeadAction::Suppress,
-            LeadAction::Dial | LeadAction::Finish => {
-                return Err(
-                    "this person was erased; remove the row, or if they have consented again, use --include-erased"
-                        .to_owned(),
-                );
-            }
+            LeadAction::Dial | LeadAction::Finish => return Err(HELD_FOR_REVIEW.to_owned()),
         }
         Ok(parsed)
     }

@@ -2,8 +2,8 @@
 
 use strowger_api as api;
 use strowger_model::command::{LeadBatch, LeadsImported};
-use strowger_model::crm::{ErasureRow, WrittenBy};
-use strowger_model::ids::{CampaignName, ClientName, Extension, TaskId};
+use strowger_model::crm::WrittenBy;
+use strowger_model::ids::{CampaignName, Extension, TaskId};
 use strowger_model::limits::LEAD_IMPORTS;
 use strowger_model::number::E164;
 use strowger_model::outbound::campaign::CampaignRow;
@@ -154,10 +154,9 @@ impl Reader {
         LeadParser { reader: self, rows: self.rows(), site, campaign, zones: std::cell::RefCell::default() }
     }
 
-    /// The people whose erasure covered a client's data. Blocks.
-    pub fn erased_people(&self, site: &Site, client: Option<&ClientName>) -> ErasedPeople {
-        let pending: Vec<ErasureRow> = self.state().erasures.values().cloned().collect();
-        ErasedPeople::read(self.rows(), &self.context.vault, (site, client), pending)
+    /// Blocks.
+    pub fn erased_people(&self, site: &Site) -> ErasedPeople {
+        ErasedPeople::read(&self.context, self.rows(), &site.tenant)
     }
 
     /// A campaign's newest visible list with this name.

@@ -7,6 +7,7 @@ use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::site::Retry;
 
 use super::*;
+use crate::outbound::lead_lists::{import, lead};
 
 const PAUSE_MS: u64 = 600_000;
 
@@ -127,6 +128,29 @@ fn probes_skip_a_block_of_dead_numbers() {
     let mut dialer = agentless_campaign(50);
     dialer.run(80, |_, number| Cause::from_status(if lead_index(number) < 35 { 404 } else { 486 }));
     assert_eq!((dialer.calls_per_task(), dialer.is_breaker_open()), (vec![1; 50], false));
+}
+
+#[test]
+fn dead_list_is_held_until_another_list_fails_too() {
+    let mut dialer = agentless_campaign(0);
+    let run = |dialer: &mut Dialer, list: &str, numbers: std::ops::Range<u32>, status: u16| {
+        import(&mut dialer.world, list, numbers.clone().map(|n| lead("", &[n])));
+        let seconds = if status == 404 { 10 } else { 30 };
+        dialer.run(seconds, |_, number| {
+            Cause::from_status(if numbers.contains(&lead_index(number)) { status } else { 404 })
+        });
+        let dialled = dialer.invites.iter().filter(|(.., number)| numbers.contains(&lead_index(number))).count();
+        (dialled, dialer.world.state(|state| state.held_lists().count()), dialer.is_breaker_open())
+    };
+    let (dialled, held, is_open) = run(&mut dialer, "dead", 0..60, 404);
+    assert!(dialled < 28 && held == 1 && !is_open, "{dialled} {held} {is_open}");
+    let (_, held, is_open) = run(&mut dialer, "other", 100..110, 404);
+    assert_eq!((held, is_open), (0, true));
+
+    let mut dialer = agentless_campaign(0);
+    run(&mut dialer, "dead", 0..60, 404);
+    let (dialled, _, is_open) = run(&mut dialer, "valid", 100..110, 486);
+    assert_eq!((dialled, is_open), (10, false));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! Phone numbers and field values are normalised here, before they are proposed.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -24,6 +25,7 @@ use strowger_service::crm::customers::{
     CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose, read_blocking,
     tenant_and_site,
 };
+use strowger_service::crm::erased_people::{ErasedPeople, HELD_FOR_REVIEW};
 use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::do_not_call;
@@ -198,7 +200,7 @@ pub async fn import(
     batch_import::import_batch(&context, prepare(&context, upload)?).await
 }
 
-pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Result<Upload, ApiError> {
+pub(crate) fn prepare(context: &Arc<NodeContext>, upload: api::CustomerUpload) -> Result<Upload, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (rows, mask) = (upload.rows, Principal::current()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
@@ -213,7 +215,9 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
         columns: columns.clone(),
         overwrites,
     };
+    let context = Arc::clone(context);
     let validate = move |stored: &dyn RowsRead| -> batch_import::Rows {
+        let erased = (!upload.include_erased).then(|| ErasedPeople::read(&context, stored, &site.tenant));
         let file = FileColumns { names: &columns, overwrites };
         let merged_prefix = keys::customers(&site.tenant);
         let has_merged = !stored.scan(Table::Merged, &merged_prefix, None, 1).is_empty();
@@ -231,6 +235,9 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
             let row = normalise_profile(&site, id, input, None)?;
             if has_merged && let Some(merged) = read_merged(stored, &site.tenant, &row.id) {
                 return Ok(Row::Merged(row, merged.into));
+            }
+            if erased.as_ref().is_some_and(|erased| erased.would_restore(stored, &row)) {
+                return Err(HELD_FOR_REVIEW.to_owned());
             }
             let is_redundant = !file.names.is_empty() && is_unchanged(file, existing.as_ref(), &row)?;
             if is_redundant && !forbids_calls(&row.fields) && !changed.contains(&row.id) {

@@ -16,6 +16,7 @@ use strowger_platform::operator_error::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply};
 use strowger_service::crm::customers::invalid_body;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::outbound::lead_rows::ParsedLead;
 use strowger_service::reader::Reader;
 use strowger_state::lead_preview::LeadPreview;
 
@@ -88,7 +89,15 @@ pub async fn create(reader: Reader, Body(request): Body<api::CreateTaskRequest>)
         let (total, id) = import(&reader, campaign.as_str(), Some(list), upload, &mut None).await?;
         id.ok_or_else(|| not_added_error(total))?
     } else {
-        let parsed = reader.blocking(move |reader| reader.lead_parser(&site, &campaign).task(line));
+        let parsed = reader.blocking(move |reader| {
+            let parser = reader.lead_parser(&site, &campaign);
+            let parsed = ParsedLead { new: parser.task(line)?.into(), warning: None };
+            // A task for a customer concerns somebody who has been taken back.
+            match request.include_erased || parsed.new.task.customer.is_some() {
+                true => Ok(parsed.new.task),
+                false => parser.hold_if_erased(&reader.erased_people(&site), parsed).map(|parsed| parsed.new.task),
+            }
+        });
         let add = if request.recycle || !reader.has_level(4) { TaskChange::Add } else { TaskChange::AddUnlessFinished };
         let change = add(parsed.await?.map_err(invalid_body)?);
         match reader.propose(None, CrmChange::Task(change)).await? {
@@ -135,7 +144,7 @@ async fn import(
     let (headings, is_empty) = (template.columns.clone(), upload.rows.is_empty());
     let parsed = reader.blocking(move |reader| {
         let parser = reader.lead_parser(&site, &campaign);
-        let erased = (!upload.include_erased).then(|| reader.erased_people(&site, parser.client()));
+        let erased = (!upload.include_erased).then(|| reader.erased_people(&site));
         let parse = |row| match (parser.lead(row, &headings)?, &erased) {
             (parsed, Some(erased)) => parser.hold_if_erased(erased, parsed),
             (parsed, None) => Ok(parsed),
