@@ -565,7 +565,9 @@ export type DeskTask = {
 export type DeskTasks = {
   callers_first: number;
   campaigns: Array<DeskCampaign>;
+  dnc: boolean;
   lead: DeskCampaignLead | null;
+  open_in: string | null;
   task: DeskTask | null;
 };
 
@@ -931,7 +933,7 @@ export type SearchHit = {
   subject: string | null;
 };
 
-export type SearchKind = "call" | "note" | "conversation" | "case" | "transcript";
+export type SearchKind = "call" | "note" | "conversation" | "case" | "transcript" | "lead";
 
 export type SearchPage = {
   cursor: string | null;

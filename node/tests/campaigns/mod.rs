@@ -1,6 +1,7 @@
 //! Campaigns through the API, using the example from the docs: a dry run, a call list, a call and an opt-out.
 
 mod attribution;
+mod contact_rules;
 mod lead_columns;
 
 use serde_json::{Value, json};

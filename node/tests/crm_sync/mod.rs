@@ -93,6 +93,20 @@ fn counts(sync_status: &Value) -> [u64; 4] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn erased_customer_is_not_synced_again() {
+    let (bench, server, reported) = (bench().await, MockServer::start(), &mut BTreeSet::new());
+    bench.configure_sync(&format!("url = \"http://{}/c.csv\"", server.address), &[]).await;
+    let table = "id,name,number\nC1,Li,+861062345678\nC2,Wu,\n";
+    server.set_response(200, "a", table);
+    assert_eq!(counts(&bench.run_sync(0, reported).await), [2, 2, 0, 0]);
+    bench.erase_customer("C1").await;
+    server.set_response(200, "b", table);
+    assert_eq!(counts(&bench.run_sync(2, reported).await), [2, 0, 0, 1]);
+    let rejects = bench.get("/v1/imports/copy%3Apeople/rejects").await.to_string();
+    assert!(rejects.contains("was erased") && !rejects.contains("C1"), "{rejects}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn http_table_is_synced_when_it_changes() {
     let (bench, server, reported) = (bench().await, MockServer::start(), &mut BTreeSet::new());
     bench.configure_sync(&format!("url = \"http://{}/c.csv\"", server.address), &[]).await;

@@ -18,6 +18,16 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 impl Bench {
     /// Downloads the data export of customer C1.
+    /// Erases a customer, and waits for the job to finish.
+    pub(super) async fn erase_customer(&self, id: &str) {
+        let (status, _, text) = self.request("POST", "/v1/erasures", Some(&json!({"customer": id}))).await;
+        assert_eq!(status, 200, "{text}");
+        let job = tokio::spawn(erasure::run(Arc::clone(&self.context)));
+        let done = self.context.until(|state| state.erasures.values().all(|row| row.subject.is_none()));
+        tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure finishes");
+        job.abort();
+    }
+
     async fn export_data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
         // HTTP/1.0 avoids chunked encoding: the body ends when the connection closes.
         let request = format!("GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");

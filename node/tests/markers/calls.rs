@@ -1,4 +1,4 @@
-//! What a write makes ring or display, and what campaigns link, when two clients know the same number.
+//! What a write makes ring, display or store, and what campaigns link, when two clients know the same number.
 
 use serde_json::{Value, json};
 use strowger_model::call::{CallRow, LegRole};
@@ -100,4 +100,27 @@ async fn outbound_calls_show_no_customer_of_another_client() {
         assert!(desk.contains("55667788"), "{desk}");
         assert!(!format!("{call:?} {desk}").contains(SUBJECT.marker), "{command}: {call:?} {desk}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dtmf_sent_by_api_reaches_no_file_in_clear_text() {
+    const DIGITS: &str = "4111222233334444";
+    let fixture = Fixture::seed("").await;
+    let (bench, call) = (&fixture.bench, fixture.variables[0].get("call"));
+    let command = json!({"id": "1", "type": "call_dtmf", "call": call, "digits": DIGITS});
+    let note = json!({"id": "2", "type": "note", "call": call, "text": "control-marker"});
+    for (path, body) in [
+        (&*format!("/v1/calls/{call}/dtmf"), json!({"digits": DIGITS})),
+        ("/v1/commands", command),
+        ("/v1/commands", note),
+    ] {
+        let (status, _, text) = bench.request("POST", path, Some(&body)).await;
+        assert_eq!(status, 200, "{text}");
+    }
+    let is_stored = |text: &str| {
+        let search = std::process::Command::new("grep").args(["-rqF", text]).arg(bench._dir.path()).status();
+        search.expect("grep runs").success()
+    };
+    assert!(is_stored("control-marker") && !is_stored(DIGITS));
+    assert!(!format!("{:?}", calls(&fixture)).contains(DIGITS));
 }

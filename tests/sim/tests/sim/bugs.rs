@@ -1,6 +1,6 @@
 //! Mutation tests: each patch in `bugs/` reintroduces a known bug in a copy of the sources, and the simulator must
-//! report the property that it violates. This shows that the checks are effective. `STROWGER_BUGS=name,name` selects
-//! patches.
+//! report the property that it violates, or else the engine's contact model must. This shows that the checks are
+//! effective. `STROWGER_BUGS=name,name` selects patches.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -65,6 +65,14 @@ fn trace(binary: &Path, seed: &str) -> String {
     output.get(..end).unwrap_or_default().to_owned()
 }
 
+/// Runs the short comparison with the contact model in a source copy, and returns the history that differs.
+fn find_failing_history(copy: &Path, target: &Path) -> Result<String, String> {
+    let mut test = Command::new(env!("CARGO"));
+    test.args(["test", "--locked", "--offline", "-p", "strowger-engine", "--test", "state_machine", "contact_model"]);
+    let (_, output) = run(test.current_dir(copy).env("CARGO_TARGET_DIR", target));
+    output.lines().find(|line| line.starts_with("Err(Fail(")).map(str::to_owned).ok_or(output)
+}
+
 /// Reintroduces one bug. Returns a description of the seed that detects it, or an error.
 fn detect_bug(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
@@ -80,6 +88,9 @@ fn detect_bug(patch: &Path, source: &Path, target: &Path) -> Result<String, Stri
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
     let (applied, reason) = run(&mut apply);
     assert!(applied, "{} no longer applies:\n{reason}", patch.display());
+    if properties == ["contact-model"] {
+        return find_failing_history(source, target);
+    }
     let binary = build(source, target);
     let (seed, line) = find_failing_seed(&binary, &properties)?;
     let (first, second) = (trace(&binary, &seed), trace(&binary, &seed));

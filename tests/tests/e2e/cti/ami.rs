@@ -75,6 +75,7 @@ fn check_scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     reader.event("VarSet variable=PIN value=**** calleridnum=****5777");
     reader.fails(&format!("Hangup Channel={channel}"), "Permission denied");
     zeta.fails(&format!("Hangup Channel={channel}"), "No such channel");
+    acme.fails("Originate Channel=PJSIP/3002 Application=ChanSpy Data=PJSIP/1001,q", "Permission denied");
     assert!(zeta.list("Status").is_empty());
     assert_eq!(zeta.list("QueueStatus").len(), 1);
     agent.ok(&format!("Hangup Channel={}", dial["destchannel"]));

@@ -80,7 +80,8 @@ impl Campaign {
     }
 
     fn is_idle(&self) -> bool {
-        self.api.list("/v1/tasks?campaign=arrears").expect("the tasks").iter().all(|task| {
+        let page = self.api.get("/v1/tasks?campaign=arrears").expect("a response").json;
+        page["tasks"].as_array().expect("the tasks").iter().all(|task| {
             let path = format!("/v1/tasks/{}/decision", task["id"].as_str().expect("an ID"));
             let decision = self.api.get(&path).expect("a response").json["decision"].clone();
             ["wait", "closed", "dnc"].iter().any(|idle| decision == *idle)
@@ -124,7 +125,7 @@ impl Campaign {
 fn three_days_make_no_forbidden_call_and_bill_what_the_carrier_saw() {
     let mut clock = None;
     let cluster =
-        Cluster::sized_with_env(1, "collections.toml", |dir| clock.insert(FakeClock::real(dir)).environment().to_vec());
+        Cluster::sized_with_env(1, "arrears.toml", |dir| clock.insert(FakeClock::real(dir)).environment().to_vec());
     let agent = Phone::at(SocketAddr::from(([127, 0, 0, 60], 6060)), "1001", "", 440);
     agent.set_policy(Policy::Answer { after: Duration::ZERO, talk_time: None });
     let carrier = Phone::at(SocketAddr::from(([127, 0, 0, 52], 5070)), "carrier", "", 660);

@@ -27,6 +27,7 @@ fn lead_file_is_imported_and_exported_with_results() {
     let expected = [
         "alt_phone,comments,external_id,result,",
         "7,NEW,44,2079460000,'=1+1,GBR,2079460001,,7,new,",
+        ",8,dnc,",
         ",9,finished,",
         ",10,new,",
         ",11,dnc,",

@@ -235,14 +235,14 @@ fn named_lead(name: &str, phone: u32) -> NewLead {
 }
 
 #[test]
-fn import_does_not_overwrite_another_lists_lead() {
+fn another_list_corrects_a_number_only_for_the_same_id_and_name() {
     for (first, second, created) in [("John Lee", "John Smith", 1), ("", "", 1), ("John Lee", "LEE, John", 0)] {
         let mut world = world();
         import(&mut world, "v1", [named_lead(first, 1)]);
         let imported = import(&mut world, "v2", [named_lead(second, 2)]);
-        assert_eq!((imported.created, imported.updated), (created, 0));
+        assert_eq!((imported.created, imported.updated), (created, 1 - created));
         change_list(&mut world, 1, ListChange::Delete);
-        assert_dials(&mut world, &[1]);
+        assert_dials(&mut world, &[if created == 0 { 2 } else { 1 }]);
     }
 }
 
@@ -273,13 +273,13 @@ fn lead_on_two_lists_is_dialled_from_the_active_one() {
         settings_change(|list| list.expiry = Some(ListExpiry::Now)),
         settings_change(|list| list.is_paused = Some(true)),
     ] {
-        for (stopped, dialled) in [(0, 2), (1, 1)] {
+        for stopped in [0, 1] {
             let mut world = world();
             import(&mut world, "nov", [named_lead("Ann Lee", 1)]);
             import(&mut world, "jan", [named_lead("Ann Lee", 2)]);
             assert_eq!(lists(&world)[1].shared.tasks.remaining(), 1);
             change_list(&mut world, stopped, stop.clone());
-            assert_dials(&mut world, &[dialled]);
+            assert_dials(&mut world, &[2]);
         }
     }
 }

@@ -243,7 +243,7 @@ fn transfer_recipient_gets_wrap_up_statistics_and_a_review() {
 }
 
 #[test]
-fn each_agent_of_a_transfer_chain_is_billed() {
+fn transfer_chain_bills_one_sale_and_reviews_each_agent() {
     for is_campaign in [false, true] {
         let mut world = world_with(|_, _| {});
         let (call, customer, amy) = connect(&mut world, is_campaign);
@@ -257,7 +257,7 @@ fn each_agent_of_a_transfer_chain_is_billed() {
             assert_eq!(world.agent(agent), AgentState::WrapUp, "{agent}");
             set_outcome(&mut world, call, Some(agent), "order");
         }
-        assert_eq!(orders(&world), (3, 3));
+        assert_eq!(orders(&world), (1, 1));
         assert_eq!(reviewed_agents(&world, call), ["amy", "bob", "dan"]);
     }
 }

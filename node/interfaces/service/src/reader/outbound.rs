@@ -88,7 +88,8 @@ impl Reader {
 
     /// Explains the contact gate's decision for a task. Blocks.
     pub fn task_decision(&self, site: &Site, task: &Task) -> api::TaskDecision {
-        let (state, zone) = (self.state(), self.zone());
+        // Reading the zone takes the state's lock, so it comes first.
+        let (zone, state) = (self.zone(), self.state());
         let local = |at: TimeMs| {
             let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).unwrap_or(i64::MAX)).unwrap_or_default();
             zone.to_datetime(at).strftime("%Y-%m-%d %H:%M").to_string()
