@@ -128,6 +128,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             continue;
         }
         let lead_due = campaigns.iter().filter_map(|name| context.state.read().next_lead_due(&agent.0, name)).min();
+        let has_one_campaign = campaigns.len() == 1;
         let due = match campaigns.is_empty() {
             true => None,
             false => effects.next_task_due(agent.clone(), campaigns).await,
@@ -153,7 +154,8 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
         sleep(DIAL_INTERVAL).await;
         let retry = match reply {
             Ok(Reply::Refused(Rejection::DialHeld(_))) => continue,
-            Ok(Reply::Refused(Rejection::Conflict(_))) => DIAL_RETRY_BLOCKED,
+            // One campaign's limit must not keep the agent from another that gets a lead meanwhile.
+            Ok(Reply::Refused(Rejection::Conflict(_))) if has_one_campaign => DIAL_RETRY_BLOCKED,
             Ok(Reply::Refused(_)) => DIAL_RETRY,
             Ok(_) | Err(_) => continue,
         };

@@ -447,6 +447,13 @@ export type DeskLead = {
   product: DeskProduct | null;
 };
 
+export type DeskLeadChoice = {
+  external_id: string | null;
+  name: string | null;
+  selected: boolean;
+  task: string;
+};
+
 export type DeskLiveCall = {
   answered_at: string | null;
   call_data: Record<string, string>;
@@ -565,6 +572,7 @@ export type DeskTask = {
 export type DeskTasks = {
   callers_first: number;
   campaigns: Array<DeskCampaign>;
+  choices: Array<DeskLeadChoice>;
   dnc: boolean;
   lead: DeskCampaignLead | null;
   open_in: string | null;

@@ -411,6 +411,7 @@ export default {
   in_queue: 'Queue: {name}',
   lead_columns: 'Lead details',
   open_lead: 'Lead in campaign {name}',
+  several_leads: 'Several leads have this number. Select the one that this call is about.',
   dnc_warning: 'This person is on the do-not-call list',
   call_data: 'Call data',
   data_ivr_path: 'IVR path',

@@ -411,6 +411,7 @@ export default {
   in_queue: '队列：{name}',
   lead_columns: '名单信息',
   open_lead: '外呼活动 {name} 的名单客户',
+  several_leads: '多条名单使用此号码，请选择本次通话对应的一条。',
   dnc_warning: '此人在禁呼名单中',
   call_data: '随路数据',
   data_ivr_path: 'IVR 轨迹',

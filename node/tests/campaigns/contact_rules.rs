@@ -40,6 +40,40 @@ async fn erased_person_is_held_by_every_import_until_included() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn erased_lead_is_held_by_its_other_number_and_by_its_account() {
+    let bench = campaign_bench().await;
+    let row = |line: u64, number: &str, id: &str, name: &str| json!({"line": line, "number": number, "lead": {"external_id": id, "name": name}});
+    let (path, mut lead) = (format!("{CAMPAIGN}/lists/daily/leads"), row(2, NUMBER, "F1", "Al Tern"));
+    lead["lead"]["alternates"] = json!(["+493012340002"]);
+    assert_eq!(post(&bench, &path, &json!({"rows": [lead]})).await["made"], 1);
+    bench.erase_customer("C1").await;
+    let rows = [
+        row(2, "+493012340002", "G7", ""),
+        row(3, "+493012340003", "F1", "Tern, Al"),
+        row(4, "+493012340004", "F1", "Bo Other"),
+    ];
+    let result = post(&bench, &path, &json!({"rows": rows})).await;
+    let held = result["rejects"].as_array().into_iter().flatten().filter_map(|row| row["line"].as_u64());
+    assert_eq!((Vec::from_iter(held), &result["made"]), (vec![2, 3], &json!(1)), "{result}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_offers_the_accounts_at_a_shared_number() {
+    let bench = campaign_bench().await;
+    let rows = ["Q1", "Q2"].map(|id| json!({"line": 2, "number": NUMBER, "lead": {"external_id": id}}));
+    post(&bench, &format!("{CAMPAIGN}/lists/daily/leads"), &json!({"rows": rows})).await;
+    let call = post(&bench, "/v1/calls", &json!({"from": "1050", "to": NUMBER})).await["call"].clone();
+    let agent = bench.token(json!({"role": "agent", "agent": "d1", "name": "desk"})).await;
+    for expected in ["Q1", "Q2"] {
+        let (_, desk, _) = bench.request_as(Some(&agent), "GET", "/v1/desk", None).await;
+        assert_eq!(desk["tasks"]["lead"]["external_id"], expected, "{desk}");
+        let choose = json!({"id": expected, "type": "call_data", "call": call, "data": {"lead": desk["tasks"]["choices"][1]["task"]}});
+        let (status, _, text) = bench.request_as(Some(&agent), "POST", "/v1/commands", Some(&choose)).await;
+        assert_eq!(status, 200, "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn manual_call_to_a_listed_person_warns() {
     let bench = campaign_bench().await;
     post(&bench, "/v1/optouts", &json!({"numbers": [NUMBER]})).await;

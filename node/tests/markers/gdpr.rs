@@ -72,6 +72,28 @@ async fn export_expiry_and_erasure_follow_the_declarations() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn export_omits_a_case_actions_text_to_staff() {
+    let fixture = Fixture::seed(
+        "[[case]]\nname = 'repair'\nactions = [\n\
+         {name = 'staff', on = 'opened', sms = 'zeta1-sms', to = '+491715550001', text = 'door-code-x'},\n\
+         {name = 'customer', on = 'opened', sms = 'zeta1-sms', text = 'receipt-x'}]\n",
+    )
+    .await;
+    let (token, customer) = (&fixture.bench.token, fixture.variables[1].get("customer"));
+    // The seeded opt-out would suppress the customer's text.
+    let opt_in = format!("/v1/optouts/{}?client=zeta", THIRD_PARTY.number.replace('+', "%2B"));
+    let case = serde_json::json!({"kind": "repair", "customer": customer, "client": "zeta"});
+    for request in [Request::new("DELETE", &opt_in, Value::Null), Request::new("POST", "/v1/cases", case)] {
+        let (status, response) = fixture.send(token, &request).await;
+        assert!(status < 300, "{request}: {response}");
+    }
+    let read = async |path: &str| fixture.send(token, &Request::new("GET", path, Value::Null)).await.1;
+    assert!(read("/v1/interactions?state=all").await.contains("1715550001"));
+    let export = read(&format!("/v1/person/data?customer={customer}")).await;
+    assert!(export.contains("receipt-x") && !export.contains("door-code-x") && !export.contains("1715550001"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn erasure_and_merge_reach_the_reporting_database() {
     use crate::reporting_feed::{assert_matches_backfill, is_on_disk};
     let fixture = Fixture::seed("").await;

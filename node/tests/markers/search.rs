@@ -74,6 +74,7 @@ async fn assert_kinds_and_masking(fixture: &Fixture) {
         (admin, "quill-address-x@a.example", "conversation"),
         (admin, "quill-transcript-x", "transcript"),
         (admin, "quill-name-x", "call"),
+        (admin, "quill-leadid-x", "lead"),
         (admin, "944994", everywhere),
         (admin, "+49 30 9944 9944", everywhere),
         (masked, "944994", ""),

@@ -60,6 +60,7 @@ export function ScreenPop(desk, call) {
       ${desk.tasks.task && CampaignTask(desk.tasks.task)}
       ${desk.tasks.dnc && Callout('warning', 'ban', html`<strong role="alert">${say('dnc_warning')}</strong>`)}
       ${desk.tasks.open_in && Callout('', 'megaphone', say('open_lead', { name: desk.tasks.open_in }))}
+      ${LeadChoices(desk, call)}
       ${call.secrets.length > 0 && Callout('', 'lock',
         joined(...call.secrets.map(({ secret, outcome }) => `${secret}: ${say(`secret_${outcome}`)}`).reverse()))}
       ${call.notes.map(({ agent, by, text }) => Callout('note', 'messages-square', Lines(text, displayName(desk, agent) ?? by)))}
@@ -149,6 +150,14 @@ function Candidates(desk) {
         Button(joined(name, tier), () => attach(desk, id), { pressed: id === desk.card?.customer?.id }))}
     </p>`);
 }
+
+/** @param {Desk} desk @param {{ id: string }} call */
+const LeadChoices = ({ tasks: { choices } }, call) => choices.length > 1 && Callout('', 'users', html`
+  <p>${say('several_leads')}</p>
+  <p class="row">
+    ${choices.map(({ task, name, external_id: id, selected }) => Button(joined(name, id) || task,
+      () => send({ type: 'call_data', call: call.id, data: { lead: task } }), { pressed: selected }))}
+  </p>`);
 
 /** @param {Task} task */
 const CampaignTask = ({ title, campaign, offer, why, consent, attempts, again_at: again }) => Callout('', 'megaphone', Lines(

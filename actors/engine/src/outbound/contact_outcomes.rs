@@ -66,6 +66,7 @@ impl Engine {
             number: read::phone_number(address).or_else(|| address_key(address)),
             customer: row.customer.as_ref(),
             dialled: None,
+            chosen: None,
         };
         if self.has_level(4) {
             self.apply_outcomes(rows, site, &contact, &[name], (site.dnc_list(client), None));

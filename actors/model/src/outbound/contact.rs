@@ -17,6 +17,9 @@ use crate::security::ownership::OwnershipHistory;
 use crate::site::Site;
 use crate::time::TimeMs;
 
+/// The call variable that says which of a household's leads a call is about: its task ID or external ID.
+pub const LEAD_VARIABLE: &str = "lead";
+
 #[derive(Clone, Debug)]
 pub struct Contact<'a> {
     /// The id of the call or conversation.
@@ -30,6 +33,8 @@ pub struct Contact<'a> {
     pub customer: Option<&'a CustomerId>,
     /// The number that an inbound caller dialled.
     pub dialled: Option<E164>,
+    /// The value of [`LEAD_VARIABLE`].
+    pub chosen: Option<&'a str>,
 }
 
 /// The outcome of such a contact, stored on the lead that it acted on.
@@ -68,6 +73,7 @@ impl<'a> Contact<'a> {
             number: number.filter(|_| !cdr.is_erased).and_then(|number| site.external_number(number)),
             customer: cdr.customer.as_ref(),
             dialled: site.external_number(&cdr.to).filter(|_| is_inbound),
+            chosen: cdr.data.get(LEAD_VARIABLE).map(String::as_str),
         }
     }
 
@@ -88,6 +94,7 @@ impl<'a> Contact<'a> {
         leads.sort_by_cached_key(|task| {
             let spec = site.campaign(&task.campaign);
             Reverse((
+                self.chosen.is_some_and(|id| id == task.id.to_string() || id == task.lead.external_id),
                 task.contact_outcome.as_ref().is_some_and(|outcome| outcome.contact == self.id),
                 task.state.is_open(),
                 self.customer.is_some() && task.customer.as_ref() == self.customer,

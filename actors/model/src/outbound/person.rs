@@ -23,6 +23,8 @@ pub struct Identifiers<'a> {
     pub customer: Option<&'a CustomerId>,
     /// The hash of their full name, which tells the members of a household apart.
     pub name_hash: Option<u64>,
+    /// The hash of the client's own ID for them. Files reuse IDs, so it counts only together with the name.
+    pub id_hash: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -30,7 +32,7 @@ pub struct Person {
     pub customer: Option<CustomerId>,
     /// The given numbers, and those of the customer and of the person's leads.
     pub numbers: BTreeSet<E164>,
-    /// The client's tasks that share a number or the customer, oldest first. They include the rest of the household.
+    /// The client's tasks that share a number, the account or the customer, oldest first. They include the rest of the household.
     pub tasks: Vec<Task>,
 }
 
@@ -48,9 +50,15 @@ impl Person {
         numbers.extend(customers.iter().flat_map(|customer| &customer.profile.numbers));
         let customer = customers.into_iter().next().map(|customer| customer.profile.id);
         let by_number = numbers.iter().map(|number| keys::by_number(tenant, *number));
+        let read = |prefix: Vec<u8>| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT);
+        let by_account = known.id_hash.filter(|_| known.name_hash.is_some()).into_iter().flat_map(|hash| {
+            let own = site.records.campaigns.iter().filter(|(_, spec)| site.client_of_campaign(spec) == known.client);
+            own.map(move |(campaign, _)| keys::by_external_id(tenant, campaign, hash))
+        });
         let tasks: BTreeMap<_, _> = by_number
             .chain(customer.iter().map(|id| keys::by_customer(tenant, id)))
-            .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_SCANNED_PER_CONTACT))
+            .flat_map(read)
+            .chain(by_account.flat_map(read).filter(|task| task.lead.full_name_hash() == known.name_hash))
             .filter(|task| known.client.is_none() || task.client(site) == known.client)
             .map(|task| (task.id, task))
             .collect();
@@ -68,6 +76,7 @@ impl Person {
             numbers: task.known_numbers(),
             customer: task.customer.as_ref(),
             name_hash: task.lead.full_name_hash(),
+            id_hash: task.lead.id_hash,
         };
         Self::resolve(rows, site, known)
     }
@@ -78,7 +87,11 @@ impl Person {
         client: Option<&ClientName>,
         (number, customer): (Option<E164>, Option<&CustomerId>),
     ) -> Self {
-        Self::resolve(rows, site, Identifiers { client, numbers: Vec::from_iter(number), customer, name_hash: None })
+        Self::resolve(
+            rows,
+            site,
+            Identifiers { client, numbers: Vec::from_iter(number), customer, ..Default::default() },
+        )
     }
 
     /// The entry in the global or the client's DNC list that forbids contacting this person.

@@ -9,7 +9,7 @@ use strowger_model::ids::{AccountId, CampaignName, NodeId, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::node_alarm::{CONNECTOR_DOWN, MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm};
 use strowger_model::outbound::campaign::CampaignRow;
-use strowger_model::site::{ContentSpec, Site};
+use strowger_model::site::{CampaignSpec, ContentSpec, Site};
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -99,13 +99,17 @@ impl State {
         if let Some(alarm) = content.account.as_ref().and_then(|id| self.outbox_alarm(id)) {
             return Some(format!("{} ({CONNECTOR_DOWN})", alarm.what));
         }
-        let (pool, today) = (&site.campaign(name)?.caller_ids, site.tariff.periods(self.meta.now).day);
-        let calls_today = |number| self.calls_with_caller_id(&site.tenant, number, today);
-        if pool.numbers.first().is_some_and(|any| pool.select(*any, calls_today).is_none()) {
+        if self.are_caller_ids_capped(site, site.campaign(name)?) {
             return Some(super::CALLER_IDS_CAPPED.to_owned());
         }
         let refused = row.throttle.blocked.as_deref().filter(|_| content.is_agentless());
         self.bottleneck(content, row).or(refused).map(str::to_owned)
+    }
+
+    pub(super) fn are_caller_ids_capped(&self, site: &Site, spec: &CampaignSpec) -> bool {
+        let (pool, today) = (&spec.caller_ids, || site.tariff.periods(self.meta.now).day);
+        let calls_today = |number| self.calls_with_caller_id(&site.tenant, number, today());
+        pool.numbers.first().is_some_and(|any| pool.select(*any, calls_today).is_none())
     }
 
     /// The alarm of an account that cannot send. Its key is the account and the protocol.

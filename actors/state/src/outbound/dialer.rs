@@ -101,7 +101,9 @@ impl State {
             return Vec::new();
         };
         let open = self.progressive_campaigns(agent).filter(|(name, spec)| {
-            self.is_campaign_active(site, name, spec) && !self.is_blended_out(agent, name, spec)
+            self.is_campaign_active(site, name, spec)
+                && !self.is_blended_out(agent, name, spec)
+                && !self.are_caller_ids_capped(site, spec)
         });
         open.map(|(name, _)| name.clone()).collect()
     }

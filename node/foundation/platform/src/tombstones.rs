@@ -12,6 +12,7 @@ use strowger_model::crm::data_subject::redact_numbers;
 use strowger_model::crm::{ErasureRow, Tombstone};
 use strowger_model::ids::{ClientName, CustomerId, TenantId};
 use strowger_model::number::E164;
+use strowger_model::outbound::lead::Lead;
 use strowger_model::ports::RowsRead;
 use strowger_model::site::Site;
 
@@ -51,6 +52,16 @@ impl TombstoneKey {
     pub fn hash_unlinked(&self, address: &str, client: Option<&ClientName>) -> Tombstone {
         let client = client.map_or("", ClientName::as_str);
         self.tombstone("unlinked", &format!("{client}\0{}", address.to_lowercase()))
+    }
+
+    /// The tombstone of a further number of an erased lead. It only holds imports, since others may share the number.
+    pub fn hash_lead_number(&self, number: E164) -> Tombstone {
+        self.tombstone("lead number", &number.to_string())
+    }
+
+    /// The tombstone of a lead's external ID. Files reuse IDs, so it needs a full name too.
+    pub fn hash_account(&self, lead: &Lead) -> Option<Tombstone> {
+        Some(self.tombstone("account", &format!("{} {}", lead.id_hash?, lead.full_name_hash()?)))
     }
 
     pub fn hash_number(&self, number: E164) -> Tombstone {

@@ -493,6 +493,19 @@ steps = [{id = "start", say = "Hello"}]
     }
 
     #[test]
+    fn caller_id_pool_takes_only_the_sites_own_numbers() {
+        let own = "[[queue]]\nname = \"main\"\n[[number]]\nnumber = \"+4930123450\"\ntarget = \"queue:main\"\n";
+        let pool = |keys: &str| campaign(&format!("{keys}\n{own}")).map(|spec| spec.caller_ids);
+        let parsed = pool("caller_ids = [\"+49 30 123450\"]\ncalls_per_caller_id = 80").expect("valid");
+        assert_eq!((parsed.numbers.len(), parsed.calls_per_day), (1, Some(80)));
+        for (keys, error) in
+            [("caller_ids = [\"+4930123459\"]", "unknown number"), ("calls_per_caller_id = 8", "caller_ids")]
+        {
+            assert!(pool(keys).is_err_and(|text| text.contains(error)), "{keys}");
+        }
+    }
+
+    #[test]
     fn parses_campaign_rules() {
         let keys = "when = 'last_purchase < today - 2 years'\nrepeat_days = 365\n\
             retry = {later = \"again in 2 days\", \"later/spring\" = \"never\"}\n\

@@ -257,6 +257,14 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
     }
 
     #[test]
+    fn service_level_threshold_defaults_to_that_of_the_clients_queue() {
+        for (keys, expected_ms) in [("", 45_000), ("sl_s = 20", 20_000)] {
+            let site = site(keys, "[[queue]]\nname = \"main\"\nclient = \"acme\"\nsl_s = 45").expect("valid");
+            assert_eq!(site.clients[&ClientName::from("acme")].sla.sl_ms, expected_ms);
+        }
+    }
+
+    #[test]
     fn invalid_prices_and_statements_are_rejected() {
         let statement = "[[report]]\nname = \"a\"\nof = \"statement\"\nfolder = \"a\"\n";
         let daily = format!("{statement}client = \"acme\"\nevery = \"day\"\n");

@@ -448,8 +448,24 @@ pub struct DeskTasks {
     pub lead: Option<DeskCampaignLead>,
     /// The title of that lead's campaign, if the call was not placed for it.
     pub open_in: Option<String>,
+    /// The open leads at the caller's number, if there are several. The call variable `lead` selects one.
+    pub choices: Vec<DeskLeadChoice>,
     /// True if the agent is calling a person who is on the DNC list.
     pub dnc: bool,
+}
+
+/// One of the leads that a returned or manual call may be about.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DeskLeadChoice {
+    /// Task id.
+    pub task: String,
+    /// The person's name.
+    pub name: Option<String>,
+    /// The client's own ID.
+    pub external_id: Option<String>,
+    /// True for the lead on which the call's outcome acts.
+    pub selected: bool,
 }
 
 /// A campaign's lead on the agent desktop.

@@ -100,8 +100,8 @@ pub use self::campaign_results::{
 };
 pub use self::campaigns::{
     Campaign, CampaignCallerId, CampaignDryRun, CampaignMatch, CampaignRun, CreateTaskRequest, DeskCampaign,
-    DeskCampaignLead, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskDecision, TaskEdit,
-    TaskLine, TaskPage, TaskPreview, TaskUpload, TasksImported,
+    DeskCampaignLead, DeskLeadChoice, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt,
+    TaskDecision, TaskEdit, TaskLine, TaskPage, TaskPreview, TaskUpload, TasksImported,
 };
 pub use self::cases::{
     Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,

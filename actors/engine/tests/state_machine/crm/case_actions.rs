@@ -1,7 +1,7 @@
 //! Case actions: each runs once, a failure is recorded as a failed job, and imports and restores do not trigger them
 //! again.
 
-use strowger_model::command::{Command, CrmChange, Rejection, Reply};
+use strowger_model::command::{Command, CrmChange, NewOptOut, Rejection, Reply, TaskChange};
 use strowger_model::conversation::{
     ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId, MessageStatus, read,
 };
@@ -12,7 +12,7 @@ use strowger_model::crm::case::{
 };
 use strowger_model::ids::{AccountId, CaseId};
 use strowger_model::operations::job::{Job, JobChange, JobState, JobStatus};
-use strowger_model::site::{AccountSpec, WebhookSpec};
+use strowger_model::site::{AccountSpec, CampaignSpec, DiallingMode, FlowSpec, FlowStep, IvrTarget, Site, WebhookSpec};
 use strowger_model::time::TimeMs;
 use strowger_state::operations::restore_commands;
 
@@ -26,7 +26,12 @@ use crate::outbound::tasks::{check_counts, world_with};
 const HOUR: u64 = 3_600_000;
 
 fn world(actions: Vec<CaseAction>) -> World {
-    let mut world = world_with(|site, _| {
+    world_with_campaign(actions, |_, _| {})
+}
+
+fn world_with_campaign(actions: Vec<CaseAction>, edit: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
+    let mut world = world_with(|site, campaign| {
+        edit(site, campaign);
         let spec = CaseSpec {
             due: Some(SlaDuration::hours(1)),
             campaign: Some("check".into()),
@@ -158,6 +163,30 @@ fn closing_ends_the_callback_but_not_the_survey_task() {
     }
     assert_eq!(case(&world, id).actions.len(), 1);
     assert_eq!(check_counts(&world).remaining(), 1);
+}
+
+#[test]
+fn cases_closed_together_get_one_survey_call() {
+    let survey = action("survey", CaseTrigger::Closed, CaseEffect::Task("check".into()));
+    let mut world = world_with_campaign(vec![survey], |site, campaign| {
+        site.flows.insert("survey".into(), FlowSpec::new(vec![FlowStep::Go(IvrTarget::HangUp)]));
+        (campaign.dialling_mode, campaign.content.creative.flow) = (DiallingMode::Agentless, Some("survey".into()));
+    });
+    for id in [(); 2].map(|()| open(&mut world, case_for_lee("repair"))) {
+        set_state(&mut world, id, CaseState::Closed);
+    }
+    assert_eq!(check_counts(&world).remaining(), 1);
+}
+
+#[test]
+fn sms_is_skipped_if_another_of_the_customers_numbers_is_listed() {
+    let (mut world, other) = (world(vec![sms(CaseTrigger::Opened, "Hello")]), "+861062340009");
+    put(&mut world, profile("lee", &[LEE, other]));
+    let request = NewOptOut { number: other.parse().expect("a number"), reason: String::new(), call: None };
+    crm(&mut world, CrmChange::Task(TaskChange::OptOut(vec![request])));
+    let id = open(&mut world, case_for_lee("repair"));
+    let result = case(&world, id).actions.remove(0).result;
+    assert!(matches!(&result, Some(ActionResult::Skipped(reason)) if reason.contains("DNC")), "{result:?}");
 }
 
 #[test]

@@ -5,13 +5,14 @@ use strowger_model::command::{Reply, TaskChange};
 use strowger_model::limits::DAY_MS;
 use strowger_model::number::E164;
 use strowger_model::outbound::caller_id::CallerIdPool;
-use strowger_model::site::Target;
+use strowger_model::site::{DiallingMode, Target};
 
 use crate::harness::{World, expect_rejection, tenant};
 use crate::outbound::lead_lists::{import, lead, number};
 use crate::outbound::tasks::{
     answer_agent_leg, change, complete_call, customer_leg, set_outcome, start_task, world_with,
 };
+use crate::site::agent_key;
 
 /// Both numbers route to `sales`, but the campaign's queue is `support`.
 fn pool() -> [E164; 2] {
@@ -20,6 +21,7 @@ fn pool() -> [E164; 2] {
 
 fn world() -> World {
     let mut world = world_with(|site, spec| {
+        spec.dialling_mode = DiallingMode::Progressive;
         spec.caller_ids = CallerIdPool { numbers: pool().into(), calls_per_day: Some(2), ..CallerIdPool::default() };
         for own in pool() {
             let mut spec = site.numbers["4008"].clone();
@@ -48,6 +50,7 @@ fn pool_rotates_until_its_daily_cap() {
     let next = TaskChange::Next { agent: "amy".into(), campaign: Some("check".into()), is_auto_dialled: false };
     let reply: Reply = change(&mut world, next);
     assert!(expect_rejection(&reply).to_string().contains("caller ID"), "{reply:?}");
+    assert_eq!(world.state(|state| state.dialable_campaigns(&agent_key("amy"))), []);
     let usage = world.state(|state| state.campaigns[&(tenant(), "check".into())].caller_ids.clone());
     assert_eq!(pool().map(|own| (usage[&own].dialled, usage[&own].answered)), [(2, 1), (2, 0)]);
     world.advance(DAY_MS);

@@ -1,7 +1,9 @@
 //! Who may be contacted: examples that the model in `contact_model` does not draw.
 
 use strowger_model::call::Cause;
-use strowger_model::command::{ListChange, ListExpiry, NewLead, Rejection, Reply, TaskChange};
+use strowger_model::command::{
+    Action, LeadAction, LeadBatch, ListChange, ListExpiry, NewLead, Rejection, Reply, TaskChange,
+};
 use strowger_model::crm::Profile;
 use strowger_model::ids::{CallId, TaskId};
 use strowger_model::limits::{DAY_MS, LIST_STEP_MS, TASK_RETRY_MS};
@@ -154,6 +156,30 @@ fn household_is_not_rung_for_two_accounts_at_once() {
     assert_dials(&mut world, &[]);
     world.advance(TASK_RETRY_MS);
     assert_dials(&mut world, &[1]);
+}
+
+#[test]
+fn call_variable_selects_the_account_that_a_sale_closes() {
+    let mut world = world();
+    let ids = [1, 2].map(|id| add_account(&mut world, id, &[1]));
+    let call = returned_call(&mut world, 1);
+    assert_eq!(world.act(Action::SetData { call, data: [("lead".to_owned(), "2".to_owned())].into() }), Reply::Done);
+    world.caller_hangs_up(call);
+    set_outcome(&mut world, call, "order");
+    assert_eq!(ids.map(|id| task(&world, id).is_converted()), [false, true]);
+}
+
+#[test]
+fn opt_out_follows_an_account_to_a_new_number_in_the_clients_other_campaign() {
+    let mut world = world_with(|site, spec| drop(site.records.campaigns.insert("earlier".into(), spec.clone())));
+    let marked = [1, 2].map(|id| NewLead { action: LeadAction::DoNotCall, ..account(id, &[id]) });
+    change(&mut world, TaskChange::Import(LeadBatch::new("earlier".into(), "monday", marked.into())));
+    let mut namesake = account(2, &[12]);
+    namesake.lead.name = "Somebody Else".to_owned();
+    let ids = [account(1, &[11]), namesake].map(|row| import(&mut world, "traced", [row]).task.expect("a lead"));
+    assert!(matches!(ids.map(|id| explain(&world, id)), [GateDecision::Listed(_), GateDecision::Due(_)]));
+    let call = start_task(&mut world, "amy");
+    assert_eq!(world.row(call).task.map(|task| task.number), Some(number(12)));
 }
 
 #[test]

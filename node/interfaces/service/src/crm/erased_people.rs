@@ -9,6 +9,7 @@ use strowger_model::crm::{ErasureRow, Profile, Tombstone, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, TenantId};
 use strowger_model::number::E164;
+use strowger_model::outbound::lead::Lead;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_platform::tombstones::TombstoneKey;
 
@@ -38,6 +39,12 @@ impl ErasedPeople {
 
     pub fn has_number(&self, client: Option<&ClientName>, number: E164) -> bool {
         self.has_address(client, &number.to_string(), |key| key.hash_number(number))
+            || self.covers(client, |key| key.hash_lead_number(number))
+    }
+
+    pub fn has_account(&self, client: Option<&ClientName>, lead: &Lead) -> bool {
+        let tombstone = self.key.as_ref().and_then(|key| key.hash_account(lead));
+        tombstone.is_some_and(|tombstone| self.covers(client, |_| tombstone))
     }
 
     pub fn has_email(&self, client: Option<&ClientName>, address: &str) -> bool {
@@ -49,10 +56,7 @@ impl ErasedPeople {
         let client = row.client.as_ref();
         let is_unclaimed = |number: &E164| customers_by_number(rows, &self.tenant, *number).is_empty();
         let is_erased = self.covers(client, |key| key.hash_customer(&row.id))
-            || row
-                .numbers
-                .iter()
-                .any(|number| self.covers(client, |key| key.hash_number(*number)) && is_unclaimed(number))
+            || row.numbers.iter().any(|number| self.has_number(client, *number) && is_unclaimed(number))
             || self.key.is_some()
                 && emails(row).iter().any(|address| self.covers(client, |key| key.hash_email(address)));
         is_erased && read_customer(rows, &self.tenant, &row.id).is_none()

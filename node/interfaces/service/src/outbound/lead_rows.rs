@@ -109,16 +109,18 @@ impl LeadParser<'_> {
     /// stores nothing else.
     pub fn hold_if_erased(&self, erased: &ErasedPeople, mut parsed: ParsedLead) -> Result<ParsedLead, String> {
         let NewLead { task, lead, action } = &mut parsed.new;
-        let is_back = |number: E164| {
-            tasks_of_person(self.rows, &self.site.tenant, number, None)
-                .iter()
-                .any(|task| task.campaign == *self.campaign)
+        let leads_at = |number: E164| {
+            let tasks = tasks_of_person(self.rows, &self.site.tenant, number, None).into_iter();
+            tasks.filter(|task| task.campaign == *self.campaign)
         };
+        let is_back = |number: E164| leads_at(number).next().is_some();
+        let is_account_back = || task.number.into_iter().flat_map(leads_at).any(|own| own.lead.id_hash == lead.id_hash);
         let mut numbers = task.number.iter().chain(&lead.alternates).chain(&lead.other_numbers);
         let mut emails = lead.emails.iter().chain(task.data.values.get(EMAIL));
         let recipient = task.number.or_else(|| address_key(task.data.values.get(EMAIL)?));
         let is_erased = numbers.any(|number| erased.has_number(self.client(), *number) && !is_back(*number))
-            || emails.any(|address| erased.has_email(self.client(), address)) && !recipient.is_some_and(is_back);
+            || emails.any(|address| erased.has_email(self.client(), address)) && !recipient.is_some_and(is_back)
+            || erased.has_account(self.client(), lead) && !is_account_back();
         match action {
             _ if !is_erased => {}
             LeadAction::DoNotCall | LeadAction::Suppress => *action = LeadAction::Suppress,

@@ -92,11 +92,12 @@ impl Model {
     /// The numbers of a lead's person. Other accounts belong to other people, even in one household.
     fn person_of_lead(&self, lead: &Lead) -> BTreeSet<Number> {
         let customers = lead.known.iter().filter_map(|number| self.customer(lead.client, *number));
-        let direct =
-            BTreeSet::from_iter(customers.flat_map(|index| &self.customers[index].1).chain(&lead.known).copied());
         let own = self.leads.iter().filter(|other| (other.client, other.account) == (lead.client, lead.account));
-        let linked = own.filter(|other| !other.known.is_disjoint(&direct)).flat_map(|other| &other.known);
-        linked.chain(&direct).copied().collect()
+        customers
+            .flat_map(|index| &self.customers[index].1)
+            .chain(own.flat_map(|other| &other.known))
+            .copied()
+            .collect()
     }
 
     pub fn is_blocked(&self, lead: &Lead) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! An erasure requires confirmation while the person has open items, since afterwards there is no way to contact them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use axum::Json;
@@ -29,6 +29,7 @@ use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ClientName, CustomerId, ErasureId, TenantId};
 use strowger_model::limits::{ERASURE_TOMBSTONES, ERASURES};
 use strowger_model::number::E164;
+use strowger_model::outbound::task::{Task, tasks_of_person};
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::scan::scan_all;
 use strowger_model::security::access::Role;
@@ -42,7 +43,7 @@ use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::{NodeContext, view};
-use strowger_state::tables::acd::CALLBACK;
+use strowger_state::tables::acd::{CALLBACK, TASK};
 use strowger_state::tables::conversations::CONVERSATION;
 use strowger_state::tables::crm::CASE;
 use strowger_state::tables::pbx::VOICEMAIL;
@@ -300,10 +301,18 @@ pub async fn erase(
     Ok(Json(api::Erasure { manual_locations, ..view::crm::erasure(&state, row) }))
 }
 
+/// The leads that an erasure deletes.
+fn leads_of(rows: &dyn RowsRead, subject: &Subject) -> Vec<Task> {
+    let (person, scanner) = (&subject.person, subject.scanner());
+    let numbers = person.numbers.iter().chain(&person.shared);
+    let tasks = numbers.flat_map(|number| tasks_of_person(rows, &subject.tenant, *number, person.customer.as_ref()));
+    tasks.filter(|task| scanner.owns(rows, &TASK, task)).collect()
+}
+
 /// Proposes the erasure of a person.
 async fn start_erasure(
     context: &NodeContext,
-    subject: &Subject,
+    subject: &Arc<Subject>,
     actions: Vec<ManualAction>,
 ) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
@@ -327,6 +336,12 @@ async fn start_erasure(
         unlinked_tombstones.extend(clients.iter().map(|client| key.hash_unlinked(address, Some(client))));
         unlinked_tombstones.extend(scope.is_unlinked.then(|| key.hash_unlinked(address, person.client())));
     }
+    let owner = Arc::clone(subject);
+    let leads = read_blocking(context, move |rows| leads_of(rows, &owner)).await?;
+    let lead_numbers = leads.iter().flat_map(Task::known_numbers).filter(|number| !person.numbers.contains(number));
+    let accounts = leads.iter().filter_map(|task| key.hash_account(&task.lead));
+    let lead_tombstones: BTreeSet<_> =
+        lead_numbers.map(|number| key.hash_lead_number(number)).chain(accounts).collect();
     let request = EraseRequest {
         customer: person.customer.clone(),
         number: match person.customer {
@@ -343,6 +358,7 @@ async fn start_erasure(
             .chain(numbers)
             .chain(person.emails.iter().map(|address| key.hash_email(address)))
             .chain(unlinked_tombstones)
+            .chain(lead_tombstones)
             .take(ERASURE_TOMBSTONES)
             .collect(),
         key: sealed,

@@ -6,7 +6,7 @@ use strowger_api as api;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, QueueName};
 use strowger_model::number::{DIGITS_MIN, E164};
-use strowger_model::outbound::contact::Contact;
+use strowger_model::outbound::contact::{Contact, LEAD_VARIABLE};
 use strowger_model::outbound::lead::{Lead, is_heading};
 use strowger_model::outbound::list::LeadList;
 use strowger_model::outbound::task::{CallTask, Task, keys, read_task};
@@ -106,14 +106,26 @@ pub(super) fn add_open_lead(
         number,
         customer,
         dialled: site.external_number(&call.to).filter(|_| !is_manual),
+        chosen: call.call_data.get(LEAD_VARIABLE).map(String::as_str),
     };
     let is_current = |task: &Task| {
         task.state.is_open() || task.contact_outcome.as_ref().is_some_and(|last| last.contact == contact.id)
     };
-    let task = contact.leads(rows, site, history).into_iter().next().filter(is_current)?;
-    let is_foreign = scope.login_client().is_some_and(|own| task.client(site).is_some_and(|client| client != own))
-        || matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.can_view_task(site, &task);
-    let title = &site.campaign(&task.campaign).filter(|_| !is_foreign)?.title;
+    let is_foreign = |task: &Task| {
+        scope.login_client().is_some_and(|own| task.client(site).is_some_and(|client| client != own))
+            || matches!(scope, AccessScope::Queues(..) | AccessScope::Client(_)) && !scope.can_view_task(site, task)
+    };
+    let mut leads = contact.leads(rows, site, history);
+    let task = leads.first().filter(|task| is_current(task) && !is_foreign(task))?.clone();
+    let title = &site.campaign(&task.campaign)?.title;
+    leads.retain(|task| is_current(task) && !is_foreign(task));
+    leads.sort_by_key(|task| task.id);
+    let choices = leads.iter().filter(|_| leads.len() > 1).map(|other| {
+        let lead = masked(other, mask);
+        let (name, external_id) = (lead.variable("name"), lead.variable("external_id"));
+        api::DeskLeadChoice { task: other.id.to_string(), name, external_id, selected: other.id == task.id }
+    });
+    desk.tasks.choices = choices.collect();
     desk.tasks.open_in = Some(if title.is_empty() { task.campaign.to_string() } else { title.clone() });
     desk.tasks.lead = Some(render(&masked(&task, mask)));
     Some(())

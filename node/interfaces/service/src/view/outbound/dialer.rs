@@ -93,3 +93,28 @@ fn date(day: u32) -> String {
     text.truncate("2026-01-01".len());
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use strowger_kit::site::{site, tenant};
+    use strowger_kit::world::World;
+    use strowger_model::outbound::campaign::CampaignRow;
+    use strowger_model::site::CampaignSpec;
+
+    use super::*;
+
+    #[test]
+    fn abandon_rate_above_the_limit_raises_an_alarm() {
+        let (mut site, mut spec) = (site(), CampaignSpec::default());
+        spec.dialer.abandon_max_percent = 25;
+        site.records.campaigns.insert("offer".into(), spec);
+        let site_row = World::with_site(site).state(|state| state.first_site().cloned()).expect("a site");
+        for (answered, expected) in [(4, None), (3, Some(code::ABANDON_LIMIT_EXCEEDED))] {
+            let (mut state, mut row) = (State::default(), CampaignRow::new(tenant(), "offer".into()));
+            (row.dialer.answered, row.dialer.abandoned) = (answered, 1);
+            state.sites.insert(site_row.clone());
+            state.campaigns.insert(row);
+            assert_eq!(findings(&state).first().map(|finding| finding.code.as_str()), expected);
+        }
+    }
+}
