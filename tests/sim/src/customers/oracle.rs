@@ -40,6 +40,8 @@ pub struct Oracle {
     pub dials: u64,
     /// Attempts per task since its customer last answered or rescheduled.
     attempts: BTreeMap<TaskId, u32>,
+    /// The tasks for which each number was dialled.
+    tasks_at: BTreeMap<E164, BTreeSet<TaskId>>,
     /// Tasks that were rescheduled during their call.
     rescheduled: BTreeSet<TaskId>,
     /// Customers for whom an agent has saved a sales lead.
@@ -159,6 +161,7 @@ impl Oracle {
     fn check_calls(&mut self, plan: &Plan, cdrs: &[CdrRow], state: &State) -> Result<(), Violation> {
         for cdr in cdrs {
             let Some(task) = &cdr.task else {
+                self.track_returned_call(cdr);
                 continue;
             };
             self.check_call(plan, (cdr.call, task), &cdr.legs, state.meta.index)?;
@@ -205,6 +208,14 @@ impl Oracle {
         Ok(())
     }
 
+    /// As in a campaign call, an outcome that postpones the lead restarts its attempts.
+    fn track_returned_call(&mut self, cdr: &CdrRow) -> Option<()> {
+        cdr.summary.outcomes.iter().find(|outcome| outcome.name == site::POSTPONING_OUTCOME)?;
+        let tasks = self.tasks_at.get(&cdr.from.parse().ok()?)?;
+        self.attempts.retain(|task, _| !tasks.contains(task));
+        Some(())
+    }
+
     /// Checks a campaign call once, when its customer is first dialled.
     fn check_call(
         &mut self,
@@ -222,6 +233,7 @@ impl Oracle {
         }
         self.dialled.insert(call, index);
         self.dials += 1;
+        self.tasks_at.entry(task.number).or_default().insert(task.id);
         let attempts = self.attempts.entry(task.id).or_default();
         *attempts += 1;
         // The attempt limit is checked only for these campaigns. In the others, a new callback promise or a list

@@ -32,6 +32,7 @@ pub const ABANDON_PERCENT: u32 = 50;
 pub const SUBJECT: &str = "enquiry";
 /// Maximum consecutive attempts to a customer who does not answer.
 pub const ATTEMPTS: u32 = 2;
+pub const POSTPONING_OUTCOME: &str = "later";
 /// The ordinary outcomes.
 pub const OUTCOMES: [&str; 3] = ["order", "later", "broken"];
 /// The outcome that puts the number on the DNC list.
@@ -190,7 +191,7 @@ fn cases() -> BTreeMap<KindName, CaseSpec> {
 }
 
 pub(super) fn campaign(position: u32, mode: DiallingMode) -> CampaignSpec {
-    let retry = [("later", Retry::After(30_000)), (DNC_OUTCOME, Retry::Never)];
+    let retry = [(POSTPONING_OUTCOME, Retry::After(30_000)), (DNC_OUTCOME, Retry::Never)];
     CampaignSpec {
         position,
         hours: HOURS.into(),
