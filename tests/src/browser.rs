@@ -95,14 +95,23 @@ pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
 
 impl Browser {
     /// Starts the binary from [`install`] with a window of this width and height.
-    pub fn start(program: &Path, (width, height): (u32, u32)) -> Self {
+    pub fn start(program: &Path, size: (u32, u32)) -> Self {
+        // Chromium occasionally never opens its first page on a loaded machine.
+        Self::launch(program, size)
+            .or_else(|_| Self::launch(program, size))
+            .unwrap_or_else(|log| panic!("no page: {log}"))
+    }
+
+    /// Fails with the browser's log.
+    fn launch(program: &Path, (width, height): (u32, u32)) -> Result<Self, String> {
         let profile = tempfile::tempdir().expect("temporary directory");
         // Enable "Block third-party cookies".
         let settings = profile.path().join("Default");
         std::fs::create_dir(&settings).expect("a writable profile");
         std::fs::write(settings.join("Preferences"), r#"{"profile": {"cookie_controls_mode": 1}}"#)
             .expect("a writable profile");
-        let child = Command::new(program)
+        let log = profile.path().join("stderr");
+        let mut child = Command::new(program)
             .args(["--headless=new", "--no-sandbox", "--disable-gpu"])
             .args(["--disable-dev-shm-usage", "--no-first-run"])
             .args(["--disable-popup-blocking"])
@@ -119,11 +128,11 @@ impl Browser {
             .arg(format!("--user-data-dir={}", profile.path().display()))
             .arg("about:blank")
             .stdout(Stdio::null())
-            .stderr(Stdio::null())
+            .stderr(std::fs::File::create(&log).expect("a writable profile"))
             .spawn()
             .expect("installed by packaging/setup.sh");
         let port = profile.path().join("DevToolsActivePort");
-        let page = eventually(DEADLINE, "the browser has a page", || {
+        let page = poll_until(DEADLINE / 2, || {
             let text = std::fs::read_to_string(&port).ok()?;
             let url = format!("http://127.0.0.1:{}/json/list", text.lines().next()?);
             let text = ureq::get(&url).call().ok()?.body_mut().read_to_string();
@@ -132,7 +141,11 @@ impl Browser {
             let mut pages = pages.filter(|page| page["type"] == "page");
             Some(pages.next()?["webSocketDebuggerUrl"].as_str()?.to_owned())
         });
-        Self::attach(page, Some((child, profile)))
+        let Some(page) = page else {
+            let _ = child.kill().and_then(|()| child.wait());
+            return Err(std::fs::read_to_string(log).unwrap_or_default());
+        };
+        Ok(Self::attach(page, Some((child, profile))))
     }
 
     fn attach(url: String, process: Option<(Child, TempDir)>) -> Self {

@@ -9,8 +9,12 @@ use crate::poll::{DEADLINE, eventually};
 #[track_caller]
 pub fn record(what: &str, measured: Duration, bound: Duration) {
     println!("{what}: {measured:.0?}");
-    let is_enforced = std::env::var_os("STROWGER_LATENCY").is_some();
-    assert!(!is_enforced || measured <= bound, "{what}: {measured:?} exceeds {bound:?}");
+    assert!(!is_enforced() || measured <= bound, "{what}: {measured:?} exceeds {bound:?}");
+}
+
+/// True in the run that has the machine to itself, where a test may depend on timing.
+pub fn is_enforced() -> bool {
+    std::env::var_os("STROWGER_LATENCY").is_some()
 }
 
 /// Waits until `probe` yields a value, and [`record`]s how long that took.

@@ -62,7 +62,10 @@ fn german_csv_uses_semicolons_and_local_times() {
     assert!(text.starts_with("\u{feff}Started;From;To;"), "{text}");
     let row = "\r\n2026-07-02 00:30:00;'=cmd|' /C calc'!A0;'0301234567;answered;1;61;main;a1;;";
     assert!(text.contains(row), "{text}");
-    assert!(text.ends_with(";call_1;order;acme;order: new → by post;out;telco;person;;0301234567, 1001\r\n"), "{text}");
+    assert!(
+        text.ends_with(";call_1;order;acme;order: new → by post;out;telco;person;;0301234567, 1001;\r\n"),
+        "{text}"
+    );
     for (name, separator) in [
         ("Europe/London", Separator::Comma),
         ("Asia/Shanghai", Separator::Comma),

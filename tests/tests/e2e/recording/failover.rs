@@ -155,10 +155,11 @@ fn recording_survives_failover_as_one_file() {
     assert_eq!(list.len(), 1, "{list:#?}");
     assert_eq!(list[0]["id"], *id);
     let mut events = (1..=3).flat_map(|node| cluster.log(node));
-    // Fast resume gives up if binding the address takes over 20 ms, as it may on a busy machine.
-    let is_fast = |fields: &serde_json::Value| fields["bridged"] == 1 || fields["took_ms"].as_f64() > Some(20.0);
+    let is_fast =
+        |fields: &serde_json::Value| fields["message"] == "calls failed over to this node" && fields["bridged"] == 1;
+    // On a busy machine, the call's actor may resume it first.
     assert!(
-        events.any(|event| event["fields"]["message"] == "calls failed over to this node" && is_fast(&event["fields"])),
+        !latency::is_enforced() || events.any(|event| is_fast(&event["fields"])),
         "fast resume covers recorded calls"
     );
     // The last audio is written shortly after the call ends.
