@@ -173,7 +173,7 @@ bench: ## Run and publish the benchmarks: [ONLY=SECTION] [FROM=COMMIT] [SUITE=hi
 	$(call choose,SUITE,figures history audio)
 	@$(MAKE) --no-print-directory bench-$(or $(SUITE),figures)
 
-bench-figures: FROM ?= e448b38f
+bench-figures: FROM ?= f97a28fe
 bench-figures:
 	@packaging/setup.sh bench
 	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)

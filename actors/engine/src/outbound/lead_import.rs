@@ -142,9 +142,9 @@ impl Engine {
             task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other, level));
         let is_household =
             |other: &Task| task.is_other_account(other, level) && other.known_numbers().contains(&task.number);
-        let strangers: Vec<Task> = others.iter().filter(|other| !is_household(other)).cloned().collect();
-        flags.shares_number = strangers.len() < others.len();
-        drop_shared_numbers(&mut task, &strangers);
+        let unrelated: Vec<Task> = others.iter().filter(|other| !is_household(other)).cloned().collect();
+        flags.shares_number = unrelated.len() < others.len();
+        drop_shared_numbers(&mut task, &unrelated);
         let is_identified = matches.iter().any(|other| task.has_same_id(other));
         others.retain(|other| {
             !is_identified

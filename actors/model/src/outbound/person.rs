@@ -37,7 +37,7 @@ pub struct Person {
 }
 
 impl Person {
-    /// Follows links for one step only, so that a shared switchboard number cannot chain strangers together.
+    /// Follows links for one step only, so that a shared switchboard number cannot chain unrelated people together.
     pub fn resolve(rows: &(impl RowsRead + ?Sized), site: &Site, known: Identifiers<'_>) -> Self {
         let tenant = &site.tenant;
         let named = known.customer.and_then(|id| read_customer(rows, tenant, id));

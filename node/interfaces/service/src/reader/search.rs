@@ -39,7 +39,7 @@ const PAGE_TIME_BUDGET: Duration = Duration::from_secs(2);
 const CONTACTS_PER_LOOKUP: u16 = 10_000;
 /// Calls, conversations, cases, transcripts, contacts and leads.
 const SOURCES: usize = 6;
-/// Leads are not ordered in the index, so a search that matches more is told to be more specific.
+/// Leads are not ordered in the index, so a search that matches more is refused.
 const LEADS_MAX: usize = 10_000;
 
 const CONTACTS_UNSEARCHED: &str = "the search index is not ready, so notes that exist only in a customer's contact history \
