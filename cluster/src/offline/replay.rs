@@ -136,17 +136,25 @@ impl RawStore {
     /// # Errors
     /// [`StoreError`] if the log is corrupt, has a gap or is in an older format.
     pub fn unapplied(&self) -> Result<Vec<LogEntry>, StoreError> {
-        let invalid = |reason: String| StoreError::Format { what: "the log", reason };
         let applied: AppliedPosition = decode("applied position", &self.applied()?)?;
-        let last = applied.log_id.ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
+        let last = applied.log_id.ok_or_else(|| invalid_log("no entry has been applied yet".to_owned()))?;
+        self.log_after(last.index)
+    }
+
+    /// The log entries after index `last`. Fails like [`Self::unapplied`].
+    pub fn log_after(&self, last: u64) -> Result<Vec<LogEntry>, StoreError> {
         let mut entries = Vec::new();
-        for (index, bytes) in (last.index + 1..).zip(self.entries_after(last.index)) {
+        for (index, bytes) in (last + 1..).zip(self.entries_after(last)) {
             let entry: Entry = decode("log entry", &bytes?)?;
             if entry.log_id.index != index {
-                return Err(invalid(format!("entry {index} is missing")));
+                return Err(invalid_log(format!("entry {index} is missing")));
             }
             entries.extend(LogEntry::from_entry(&entry));
         }
         Ok(entries)
     }
+}
+
+fn invalid_log(reason: String) -> StoreError {
+    StoreError::Format { what: "the log", reason }
 }
