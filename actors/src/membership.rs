@@ -195,7 +195,7 @@ impl ClusterJobs {
 
     /// As leader, proposes a tick whenever the earliest deadline has passed. Never returns.
     pub async fn run_ticks(self, wakes: WakeHub) {
-        let (mut changed, mut moved) = (wakes.deadline(), wakes.cluster());
+        let mut changed = wakes.deadline();
         loop {
             let is_leader = self.cluster.is_leader();
             let wait = if is_leader { self.until_tick() } else { LEADER_POLL_INTERVAL };
@@ -205,18 +205,13 @@ impl ClusterJobs {
                 } else {
                     self.cluster.coalesced_deadline(wait)
                 };
-                let may_have_moved = tokio::select! {
+                tokio::select! {
                     biased;
                     // Deadlines change with nearly every entry; only the leader needs to wake for that.
-                    _ = changed.changed(), if is_leader => false,
-                    _ = moved.changed() => true,
-                    () = tokio::time::sleep_until(until) => false,
-                };
-                // Propose a tick after a service address has moved. Its new holder may be slow to learn of an entry
-                // that another node proposed, but learns promptly of a tick and every entry before it.
-                if !(may_have_moved && self.cluster.is_leader()) {
-                    continue;
+                    _ = changed.changed(), if is_leader => {}
+                    () = tokio::time::sleep_until(until) => {}
                 }
+                continue;
             }
             if let Err(error) = self.commands.propose(&Command::Tick, PROPOSE_TIMEOUT).await {
                 debug!(%error, "failed to commit tick");

@@ -31,7 +31,6 @@ use crate::limits;
 use crate::liveness::{Peers, crash_detector, election, silence};
 use crate::proposal_queue::ProposalQueue;
 use crate::propose::{ProposalOrigin, ProposalPriority};
-use crate::raft::commit_notify::AwaitedCommits;
 use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
@@ -192,7 +191,7 @@ impl Cluster {
         &self.core.identity.name
     }
 
-    /// Committed rows, as of the last applied entry. The state machine's private tables may lag behind.
+    /// Committed rows, as of the last applied entry.
     pub fn rows(&self) -> Arc<dyn RowsRead + Send + Sync> {
         Arc::new(StoredRows::new(self.core.store.clone(), self.core.group))
     }
@@ -559,13 +558,13 @@ async fn start(
     for (node, address) in &identity.seeds {
         transport.set_address(*node, address);
     }
-    let (match_indexes, awaited_commits) = (MatchIndexes::default(), AwaitedCommits::default());
+    let (match_indexes, awaited_commits) = (MatchIndexes::default(), outputs.awaited_commits.clone());
     let network = Network {
         node: identity.node,
         transport: transport.clone(),
         log: log.clone(),
         match_indexes: match_indexes.clone(),
-        awaited_commits: awaited_commits.clone(),
+        awaited_commits,
         is_proposer_local: config.is_proposer_local,
     };
     let raft = Raft::new(identity.node, settings, network, log.clone(), applier.clone())
@@ -586,7 +585,6 @@ async fn start(
         raft,
         log,
         match_indexes,
-        awaited_commits,
         read_rounds: Default::default(),
         health: Default::default(),
         leader_vote: watch::Sender::new(None),

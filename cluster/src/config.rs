@@ -82,12 +82,13 @@ pub struct ClusterConfig {
     pub store_files_max: i32,
     /// Whether learners that have caught up are promoted to voters automatically.
     pub promote: bool,
-    /// Matches commands that only the proposing node has to act on immediately. Other nodes may be notified of their
-    /// commit up to [`crate::limits::COMMIT_NOTIFY_DELAY_BUSY`] later, and then apply several entries in one batch.
+    /// Matches commands that usually only the proposing node has to act on immediately. Unless the state machine names
+    /// them as concerned, other nodes may learn of the commit up to [`crate::limits::COMMIT_NOTIFY_DELAY_BUSY`] later,
+    /// and then apply several entries in one batch.
     pub is_proposer_local: fn(&[u8]) -> bool,
     /// Encodes a clock step as a state machine command. Only used if the state machine supports clock steps.
     pub encode_step: fn(ClockStep) -> Vec<u8>,
-    /// The tables in the [change journal](crate::journal); the state machine's private tables are always excluded.
+    /// The tables in the [change journal](crate::journal).
     pub journal_tables: Vec<Table>,
 }
 

@@ -27,7 +27,6 @@ use crate::liveness::crash_detector::Watcher;
 use crate::liveness::election::Position;
 use crate::liveness::{BootTime, Peers, previous_leases, silence};
 use crate::proposal_queue::ProposalQueue;
-use crate::raft::commit_notify::AwaitedCommits;
 use crate::raft::deferred_replication::MatchIndexes;
 use crate::raft::log::LogStore;
 use crate::raft::machine::{Applier, ApplyOutputs};
@@ -51,7 +50,6 @@ pub struct Core {
     pub raft: Raft,
     pub log: LogStore,
     pub match_indexes: MatchIndexes,
-    pub awaited_commits: AwaitedCommits,
     pub(crate) read_rounds: crate::read_index::ReadRounds,
     pub(crate) health: crate::health::Health,
     /// The highest vote seen in an append request. Raft reports a new leader only after syncing that vote, and on a slow

@@ -10,7 +10,7 @@
 //! | [`cluster`] | [`Cluster`], the crate's public handle |
 //! | [`identity`] | node identity: CA, certificates, join tokens |
 //! | `core`, `server`, `propose` | shared node state, peer RPC handlers, proposals |
-//! | `store` | the database: column families, checksums, rows, the write overlay |
+//! | `store` | the database: column families, checksums, rows, the write-behind buffer |
 //! | `raft` | the openraft integration |
 //! | `transport` | mutually authenticated QUIC between the nodes |
 //! | `liveness` | crash detector, leases, forced elections, clock offsets |

@@ -23,39 +23,29 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// long. Nearby nodes complete entries faster than this, so only distant nodes use pipelining.
 pub const PIPELINE_DELAY: Duration = Duration::from_millis(10);
 
-/// How long a follower delays a deferred proposal in order to forward it in a batch.
+/// The longest that a follower delays a deferred proposal in order to forward it in a batch.
 pub const FORWARD_BATCH_DELAY: Duration = Duration::from_millis(10);
-/// How long the leader delays a deferred proposal in order to batch it into an entry.
+/// The longest that the leader delays a deferred proposal in order to batch it into an entry.
 pub const ENTRY_BATCH_DELAY: Duration = Duration::from_millis(30);
 
 pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
-/// CPU utilisation from which the leader delays entries to batch more proposals.
+/// CPU utilisation from which the leader lets other threads run before it starts an entry, to batch their proposals.
 pub const CPU_SATURATED: f64 = 0.85;
-/// CPU utilisation below which the leader stops delaying entries. The gap to [`CPU_SATURATED`] allows for the CPU time
+/// CPU utilisation below which the leader stops doing so. The gap to [`CPU_SATURATED`] allows for the CPU time
 /// that batching itself saves.
 pub const CPU_RECOVERED: f64 = 0.6;
 
-/// Once this many entries have started within [`PACING_WINDOW`], the next one is delayed by the full
-/// [`PACING_GAP_MAX`]. With fewer, the delay is proportionally shorter.
-pub const PACING_ENTRIES: u32 = 10;
-/// See [`PACING_ENTRIES`].
-pub const PACING_WINDOW: Duration = Duration::from_millis(250);
-/// A batch of this many proposals skips the pacing and batching delays.
+/// A batch of this many proposals skips the batching delays.
 pub const BATCH_TARGET: usize = 16;
-/// The longest pacing gap between the starts of two entries. It is short relative to call setup, which takes a few
-/// entries.
-pub const PACING_GAP_MAX: Duration = Duration::from_millis(30);
-/// Pacing is suspended after this many consecutive delays that collected no further proposal, since the client is
-/// evidently sending commands one at a time. It resumes once an entry has two proposals.
-pub const PACING_MISSES_MAX: u32 = 4;
 
 /// Once [`BATCH_TARGET`] is reached, proposals that arrive within this gap form a burst and share an entry.
 pub const BURST_GAP: Duration = Duration::from_millis(1);
 /// The longest that an entry waits for a burst to end.
 pub const BURST_MAX: Duration = Duration::from_millis(20);
 
-/// After this long without an entry, load is low enough that deferred proposals are not delayed.
-pub const BATCH_IDLE_THRESHOLD: Duration = Duration::from_millis(50);
+/// A deferred proposal waits for at most this many mean intervals between proposals. If none has arrived by then, the
+/// proposers are probably waiting for this one.
+pub const BATCH_DELAY_INTERVALS: u32 = 4;
 
 /// How long a commit notification may be delayed if the follower need not act on the entry immediately.
 pub const COMMIT_NOTIFY_DELAY: Duration = Duration::from_millis(50);
@@ -125,11 +115,10 @@ pub const BATCH_POSITION_BYTES: usize = 1 << 10;
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
-/// How many applied entries may be buffered in memory if they change only the state machine's private rows. Up to this
-/// many may have to be replayed after a crash.
-pub const BUFFERED_ENTRIES_MAX: u64 = 256;
-/// Buffered entries are also flushed once they have changed this many rows, which take a few milliseconds to write.
-pub const BUFFERED_ROWS_MAX: usize = 4_096;
+/// How long applied rows may stay in the write-behind buffer. After a crash, their entries are replayed.
+pub const BUFFERED_TIME_MAX: Duration = Duration::from_secs(1);
+/// The buffer is also flushed after writes of this size. That takes a few milliseconds, for which the next entry waits.
+pub const BUFFERED_BYTES_MAX: usize = 512 << 10;
 
 /// Bytes of rows in one chunk of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
@@ -355,8 +344,14 @@ pub const WIPE_MARKERS_MAX: usize = 10_000;
 /// Rows less than this many bytes apart on disk are wiped as one range.
 pub const WIPE_GAP_BYTES: u64 = 64 << 20;
 
-/// The change journal keeps one to two segments of this size. A consumer that falls further behind has to rescan.
-pub const JOURNAL_SEGMENT_BYTES: u64 = 32 << 20;
+/// The change journal keeps one to two segments of this size. One holds an import of a million rows. A consumer that
+/// falls further behind has to rescan.
+pub const JOURNAL_SEGMENT_BYTES: u64 = 128 << 20;
+
+/// A command that stores this many rows is bulk work. That of a call stores a few dozen.
+pub const BULK_ROWS_MIN: usize = 200;
+/// Bulk work counts as over after this long without such a command.
+pub const BULK_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// How many recent leaders the journal remembers. It cannot verify a consumer's position from before these.
 pub const JOURNAL_LEADERS_MAX: usize = 256;

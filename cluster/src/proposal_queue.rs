@@ -27,7 +27,13 @@ struct Queue {
     /// The batcher sleeps until this is true.
     wake_condition: Option<fn(&ProposalLoad) -> bool>,
     is_closed: bool,
+    last_push: Option<Instant>,
+    /// A moving average of the time between proposals.
+    mean_interval: Duration,
 }
+
+/// A longer interval counts as this one, so that the average recovers within a few proposals after a pause.
+const INTERVAL_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProposalLoad {
@@ -78,6 +84,9 @@ impl ProposalQueue {
         if queue.is_closed || queue.waiting.len() >= limits::PROPOSALS_WAITING_MAX {
             return false;
         }
+        let now = Instant::now();
+        let interval = queue.last_push.replace(now).map_or(INTERVAL_MAX, |last| INTERVAL_MAX.min(now - last));
+        queue.mean_interval = (7 * queue.mean_interval + interval) / 8;
         queue.load.add(&proposal);
         queue.waiting.push_back(proposal);
         let load = queue.load;
@@ -96,15 +105,29 @@ impl ProposalQueue {
         self.wait(|load| load.proposals > 0).await;
     }
 
-    /// Waits for a non-deferred proposal, a large enough batch, or the deadline.
-    pub async fn wait_while_deferred(&self, until: Instant) {
-        let ready = self.wait(|load| load.immediate > 0 || load.is_batch_ready());
-        let _ = tokio::time::timeout_at(until, ready).await;
+    /// Waits for a non-deferred proposal or a large enough batch, if the recent rate of proposals promises one within
+    /// `delay_max`.
+    pub async fn wait_while_deferred(&self, delay_max: Duration) {
+        let interval = self.queue.lock().mean_interval;
+        if interval < delay_max {
+            let ready = self.wait(|load| load.immediate > 0 || load.is_batch_ready());
+            let _ = tokio::time::timeout(delay_max.min(interval * limits::BATCH_DELAY_INTERVALS), ready).await;
+        }
     }
 
-    /// Waits for a large enough batch, an urgent proposal, or the deadline.
-    pub async fn wait_for_batch(&self, until: Instant) {
-        let _ = tokio::time::timeout_at(until, self.wait(ProposalLoad::is_batch_ready)).await;
+    /// Gives the CPU to other threads for as long as they add proposals. Unlike a timer, this never leaves it idle.
+    pub async fn yield_while_growing(&self) {
+        let mut before = ProposalLoad::default();
+        loop {
+            let load = self.load();
+            if load == before || load.is_batch_ready() {
+                return;
+            }
+            before = load;
+            std::thread::yield_now();
+            // Forwarded proposals arrive on this thread.
+            tokio::task::yield_now().await;
+        }
     }
 
     /// Waits for `delay`, unless a proposal is urgent or the batch is full.
@@ -179,7 +202,6 @@ mod tests {
 
     const IMMEDIATE: ProposalOrigin = ProposalOrigin::Local(ProposalPriority::Now);
     const DEFERRED: ProposalOrigin = ProposalOrigin::Local(ProposalPriority::Deferred);
-    const MINUTE: Duration = Duration::from_secs(60);
 
     fn pending(origin: ProposalOrigin, bytes: usize) -> PendingProposal {
         let request = RequestId { node: 1, incarnation: 1, sequence: 1 };
@@ -208,26 +230,43 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn batch_starts_at_target_size_or_on_an_urgent_proposal() {
+    async fn deferred_proposals_wait_only_while_another_is_likely() {
         let almost = limits::BATCH_TARGET - 1;
-        for (count, later, ms) in [
-            (almost + 1, vec![], 0),
-            (almost, vec![(5, DEFERRED)], 5),
-            (1, vec![(5, IMMEDIATE), (5, ProposalOrigin::Urgent)], 10),
-            (1, vec![(5, IMMEDIATE)], MINUTE.as_millis()),
+        for (interval_ms, count, later, ms) in [
+            (8, almost + 1, vec![], 0),
+            (8, almost, vec![(5, DEFERRED)], 5),
+            (8, 1, vec![(5, DEFERRED), (5, IMMEDIATE)], 10),
+            (5, 1, vec![], 20),
+            (20, 1, vec![], 30),
+            (40, 1, vec![], 0),
         ] {
-            let queue = queue_with(count, IMMEDIATE, later);
-            assert_eq!(elapsed_ms(queue.wait_for_batch(Instant::now() + MINUTE)).await, ms);
+            let queue = queue_with(count, DEFERRED, later);
+            queue.queue.lock().mean_interval = Duration::from_millis(interval_ms);
+            assert_eq!(elapsed_ms(queue.wait_while_deferred(Duration::from_millis(30))).await, ms, "{interval_ms} ms");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn deferred_proposals_wait_for_an_immediate_one_or_a_batch() {
-        for (count, later, ms) in [(limits::BATCH_TARGET, vec![], 0), (1, vec![(5, DEFERRED), (5, IMMEDIATE)], 10)] {
-            let queue = queue_with(count, DEFERRED, later);
-            let wait = queue.wait_while_deferred(Instant::now() + MINUTE);
-            assert_eq!(elapsed_ms(wait).await, ms);
+    async fn mean_interval_follows_the_rate() {
+        let queue = ProposalQueue::default();
+        for (interval_ms, mean_ms) in [(60_000, 99), (2, 2)] {
+            for _ in 0..40 {
+                tokio::time::advance(Duration::from_millis(interval_ms)).await;
+                assert!(queue.push(pending(IMMEDIATE, 1)));
+            }
+            assert_eq!(queue.queue.lock().mean_interval.as_millis(), mean_ms);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn yielding_takes_no_time_and_ends_with_a_full_batch() {
+        let queue = queue_with(1, IMMEDIATE, vec![(5, IMMEDIATE)]);
+        assert_eq!(elapsed_ms(queue.yield_while_growing()).await, 0);
+        let mut yielding = std::pin::pin!(queue.yield_while_growing());
+        while futures_util::poll!(&mut yielding).is_pending() {
+            assert!(queue.push(pending(IMMEDIATE, 1)));
+        }
+        assert_eq!(queue.load().proposals, limits::BATCH_TARGET);
     }
 
     #[tokio::test(start_paused = true)]

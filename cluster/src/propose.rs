@@ -3,13 +3,12 @@
 //! The batcher groups queued proposals into a log entry on the leader, or into one forwarding request on a follower.
 //! The cost of an entry is largely independent of its size, so the next entry usually starts when the previous one
 //! completes, and contains everything proposed meanwhile. While the leader's CPUs are saturated, the batcher also
-//! delays entries to build larger batches (see `Pacer`). Urgent proposals never wait. Each proposer awaits its result
-//! on its own Tokio runtime.
+//! lets the proposers run first. Deferred proposals wait for another one, but only while one is likely. Urgent proposals
+//! never wait. Each proposer awaits its result on its own Tokio runtime.
 //!
 //! A proposal is retried with the same request ID until its deadline. The result is `NoQuorum` only if it is certain
 //! that no attempt was appended to the log.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -27,7 +26,7 @@ use crate::cpu_load::CpuLoad;
 use crate::error::CallError;
 use crate::limits;
 use crate::liveness::BootTime;
-use crate::proposal_queue::{ProposalLoad, ProposalQueue};
+use crate::proposal_queue::ProposalQueue;
 use crate::raft::{EntryData, InternalCommand, InternalReply, Payload, Replies};
 use crate::transport::wire::StreamKind;
 
@@ -248,38 +247,23 @@ pub async fn run_batcher(core: Arc<Core>) {
     let queue = &core.proposal_queue;
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
     let mut started = Instant::now();
-    let mut pacer = Pacer::default();
     let mut cpu = CpuLoad::default();
-    let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
-        // No entry can start before the pacing deadline, so wait for it first instead of waking this thread for a new
-        // proposal.
-        let early_deadline = pacer.next_start(started).filter(|_| pacer.is_busy(started) && is_throttled());
-        if let Some(until) = early_deadline {
-            queue.wait_for_batch(until).await;
-        }
-        let paced_until = early_deadline.filter(|_| queue.load() != ProposalLoad::default());
         if core.stop.run_until_cancelled(queue.wait_nonempty()).await.is_none() {
             return;
         }
-        // After an idle period, further proposals are unlikely, so a delay would only add latency.
-        if paced_until.is_none() && started.elapsed() < limits::BATCH_IDLE_THRESHOLD {
-            let until = Instant::now() + batch_delay(&core);
-            queue.wait_while_deferred(until).await;
-        }
+        queue.wait_while_deferred(batch_delay(&core)).await;
         let pipeline_delay = if queue.load().is_urgent() { Duration::ZERO } else { limits::PIPELINE_DELAY };
         let Some(slot) = acquire_slot(&slots, started + pipeline_delay).await else {
             return;
         };
-        let pacing_deadline = pacer.next_start(Instant::now()).filter(|_| is_throttled());
-        if let Some(until) = pacing_deadline {
-            queue.wait_for_batch(until).await;
+        if core.leader() == Some(core.node) && cpu.is_saturated(Instant::now()) {
+            queue.yield_while_growing().await;
         }
         queue.wait_burst_end().await;
         queue.linger(core.config.linger).await;
         let batch = queue.take_batch();
         started = Instant::now();
-        pacer.record(started, pacing_deadline.or(paced_until), batch.len());
         task::spawn(dispatch(core.clone(), batch, slot));
     }
 }
@@ -293,51 +277,7 @@ impl Drop for CloseGuard<'_> {
     }
 }
 
-/// Adaptive batching: the higher the recent entry rate, the longer the next entry waits for more proposals. At low load
-/// there is no delay.
-#[derive(Default)]
-struct Pacer {
-    starts: VecDeque<Instant>,
-    /// The number of consecutive entries that were delayed but still held only one proposal.
-    misses: u32,
-}
-
-impl Pacer {
-    /// The earliest start of the next entry; `None` if it may start immediately.
-    fn next_start(&self, now: Instant) -> Option<Instant> {
-        if self.misses >= limits::PACING_MISSES_MAX {
-            return None;
-        }
-        let last = *self.starts.back()?;
-        let until = last + limits::PACING_GAP_MAX * self.recent_entry_count(now) / limits::PACING_ENTRIES;
-        (until > now).then_some(until)
-    }
-
-    /// Whether the entry rate is so high that the next proposal will probably arrive before the pacing deadline.
-    fn is_busy(&self, now: Instant) -> bool {
-        2 * self.recent_entry_count(now) > limits::PACING_ENTRIES
-    }
-
-    fn recent_entry_count(&self, now: Instant) -> u32 {
-        let is_recent = |started: &&Instant| now.duration_since(**started) < limits::PACING_WINDOW;
-        self.starts.iter().filter(is_recent).map(|_| 1_u32).sum()
-    }
-
-    /// Records the start of an entry with `proposals` proposals.
-    fn record(&mut self, started: Instant, pacing_deadline: Option<Instant>, proposals: usize) {
-        if self.starts.len() >= limits::PACING_ENTRIES as usize {
-            self.starts.pop_front();
-        }
-        self.starts.push_back(started);
-        if proposals > 1 {
-            self.misses = 0;
-        } else if pacing_deadline.is_some() {
-            self.misses = self.misses.saturating_add(1);
-        }
-    }
-}
-
-/// How long deferred proposals wait for others: to share an entry on the leader, or a forwarding request elsewhere.
+/// The longest that deferred proposals wait for others: to share an entry on the leader, or a forwarding request elsewhere.
 fn batch_delay(core: &Core) -> Duration {
     if core.leader() == Some(core.node) { limits::ENTRY_BATCH_DELAY } else { limits::FORWARD_BATCH_DELAY }
 }
@@ -455,41 +395,5 @@ async fn forward(
         // The transport reports every stream failure after sending as a timeout, so the leader may have appended these.
         Ok(_) | Err(CallError::Timeout(_)) => Err(ProposalResult::Uncertain),
         Err(_) => Err(ProposalResult::NotAppended),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pacing_delay_grows_with_entry_rate() {
-        let start = Instant::now();
-        let at = |ms| start + Duration::from_millis(ms);
-        let mut pacer = Pacer::default();
-        assert_eq!(pacer.next_start(at(0)), None, "no previous entry");
-        pacer.record(at(0), None, 1);
-        assert_eq!(pacer.next_start(at(1)), Some(at(3)));
-        assert_eq!(pacer.next_start(at(3)), None);
-        for n in 1..=20 {
-            pacer.record(at(20 * n), None, 3);
-        }
-        assert_eq!(pacer.next_start(at(401)), Some(at(430)));
-        assert!(pacer.is_busy(at(401)) && !pacer.is_busy(at(600)));
-        assert_eq!(pacer.next_start(at(660)), None, "idle again");
-    }
-
-    #[test]
-    fn serial_commands_are_not_paced() {
-        let start = Instant::now();
-        let at = |ms| start + Duration::from_millis(ms);
-        let mut pacer = Pacer::default();
-        for n in 0..u64::from(limits::PACING_MISSES_MAX) {
-            pacer.record(at(n), Some(at(n)), 1);
-        }
-        let last = u64::from(limits::PACING_MISSES_MAX);
-        assert_eq!(pacer.next_start(at(last)), None);
-        pacer.record(at(last), None, 2);
-        assert!(pacer.next_start(at(last)).is_some(), "batching resumes pacing");
     }
 }

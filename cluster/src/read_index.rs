@@ -89,7 +89,7 @@ impl Core {
             && let Ok(linearizer) = self.raft.get_read_linearizer(ReadPolicy::LeaseRead).await
         {
             let entry = *linearizer.read_log_id().log_id();
-            self.awaited_commits.request(reader, entry.index);
+            self.outputs.awaited_commits.request(reader, entry.index);
             commit = Some(LeaderCommit { entry, voters: self.voter_sets() });
         }
         Some(ReadProbe { vote: self.log.positions().0, commit })

@@ -86,6 +86,7 @@ pub struct PbxMachine {
     sink: Box<dyn WakeSink>,
     observer: Option<Arc<dyn Observer>>,
     wakes: Vec<Wake>,
+    concerned: Vec<NodeNumber>,
     level: u32,
     /// If set, call wake-ups are filtered to those that concern this node.
     node: Option<NodeId>,
@@ -101,6 +102,7 @@ impl PbxMachine {
             sink,
             observer: None,
             wakes: Vec::new(),
+            concerned: Vec::new(),
             level: FEATURE_LEVEL,
             node: None,
             failpoint: None,
@@ -318,17 +320,21 @@ impl Machine for PbxMachine {
             node.is_none_or(is_local)
         };
         let urgent = node.map(|node| Engine::ref_cast(&state).failover_wakes(node, &wakes));
+        for other in state.nodes.keys().filter(|other| node.is_some_and(|node| node != **other)) {
+            let is_concerned = |wake: &Wake| match wake {
+                Wake::Call(call) => state.calls.get(call).is_some_and(|row| row.owner == *other),
+                wake => *wake == Wake::Cluster,
+            };
+            if !self.concerned.contains(&other.0) && wakes.iter().any(is_concerned) {
+                self.concerned.push(other.0);
+            }
+        }
         self.wakes.extend(wakes.into_iter().filter(is_relevant));
         drop(state);
         if let Some(urgent) = urgent.filter(|urgent| !urgent.is_empty()) {
             self.sink.wake(urgent);
         }
         replies
-    }
-
-    fn is_private(&self, table: Table) -> bool {
-        // The tables that a registration refresh writes.
-        matches!(table, Table::Meta | Table::Registration | Table::Timer | Table::Reply)
     }
 
     fn restore(&mut self, rows: &dyn RowsRead) {
@@ -346,6 +352,10 @@ impl Machine for PbxMachine {
         if !self.wakes.is_empty() {
             self.sink.wake(std::mem::take(&mut self.wakes));
         }
+    }
+
+    fn take_concerned_nodes(&mut self) -> Vec<NodeNumber> {
+        std::mem::take(&mut self.concerned)
     }
 
     fn time(&self) -> LogTime {

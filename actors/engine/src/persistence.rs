@@ -33,10 +33,10 @@ impl Engine {
             Vec::new()
         };
         let batch = std::mem::take(&mut self.state.batch);
-        let (mut hasher, mut wakes) = (batch.hasher, batch.wakes);
+        let (mut hash_input, mut wakes) = (batch.hash_input, batch.wakes);
         // Chaining the previous hash keeps a divergence visible until the nodes next compare.
-        hasher.update(&self.state.meta.hash);
-        let mut writer = Writer { rows, hasher: &mut hasher, wakes: &mut wakes, needs_wipe: batch.needs_wipe };
+        hash_input.extend(self.state.meta.hash);
+        let mut writer = Writer { rows, hash_input: &mut hash_input, wakes: &mut wakes, needs_wipe: batch.needs_wipe };
         if batch.compare {
             writer.put(Table::Meta, COMPARE_KEY, &self.state.compare);
         }
@@ -90,7 +90,7 @@ impl Engine {
         for (table, key) in expired {
             writer.delete(table, &key);
         }
-        self.state.meta.hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        self.state.meta.hash.copy_from_slice(&blake3::hash(&hash_input).as_bytes()[..16]);
         // Bypasses the hashing writer, because this row contains the hash.
         rows.put(Table::Meta, META_KEY, encode_row(&self.state.meta));
         wakes

@@ -32,6 +32,9 @@ use crate::crm::{DirtyCustomers, PendingCaseWork, PendingCrmCalls};
 use crate::statistics::QueueContact;
 use crate::{State, Wake, tables};
 
+/// Enough for the rows of a typical entry.
+const HASH_INPUT_BYTES: usize = 8 << 10;
+
 /// An outbound fax call, with the reason if it was not answered.
 pub type FaxEnd = (CallId, FaxAttempt, Option<(Disposition, Cause)>);
 
@@ -62,8 +65,9 @@ pub struct Batch {
     pub cdrs_on_timeline: usize,
     /// Calls that have entered a queue, or were answered in it.
     pub contacts: Vec<QueueContact>,
-    /// Running hash of the rows that commands have written directly.
-    pub hasher: blake3::Hasher,
+    /// The state hash's input from the rows that commands have written directly. BLAKE3 is several times faster on one
+    /// long input than on its pieces.
+    pub hash_input: Vec<u8>,
     pub explanations: Vec<RoutingExplanation>,
     pub conversations: conversation::index::PendingConversationWork,
     /// An outbound fax may be due.
@@ -135,10 +139,10 @@ pub fn truncate_for_audit(mut text: String) -> String {
     text
 }
 
-/// Writes rows, updates the running hash, and queues wake-ups for changed recordings.
+/// Writes rows, adds them to the state hash, and queues wake-ups for changed recordings.
 pub struct Writer<'a> {
     pub rows: &'a mut dyn Rows,
-    pub hasher: &'a mut blake3::Hasher,
+    pub hash_input: &'a mut Vec<u8>,
     pub wakes: &'a mut Vec<Wake>,
     /// The rows held an erased person's data, so their old values must be wiped from disk.
     pub needs_wipe: bool,
@@ -154,7 +158,7 @@ impl Writer<'_> {
         if self.needs_wipe {
             self.rows.wipe_later(table, key);
         }
-        self.hasher.update(&value);
+        self.hash_input.extend_from_slice(&value);
         self.wake(table, key, Some(value.as_slice()));
         self.rows.put(table, key, value);
     }
@@ -254,9 +258,10 @@ impl Writer<'_> {
 
     fn hash_key(&mut self, op: u8, table: Table, key: &[u8]) {
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
-        self.hasher.update(&[op, table as u8]);
-        self.hasher.update(&length.to_be_bytes());
-        self.hasher.update(key);
+        self.hash_input.reserve(HASH_INPUT_BYTES.saturating_sub(self.hash_input.len()));
+        self.hash_input.extend([op, table as u8]);
+        self.hash_input.extend(length.to_be_bytes());
+        self.hash_input.extend_from_slice(key);
     }
 }
 
@@ -286,7 +291,12 @@ impl State {
 
     /// A writer that stores rows immediately, instead of at the end of the entry.
     pub fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
-        Writer { rows, hasher: &mut self.batch.hasher, wakes: &mut self.batch.wakes, needs_wipe: self.batch.needs_wipe }
+        Writer {
+            rows,
+            hash_input: &mut self.batch.hash_input,
+            wakes: &mut self.batch.wakes,
+            needs_wipe: self.batch.needs_wipe,
+        }
     }
 }
 

@@ -387,19 +387,18 @@ pub trait Machine: Send + 'static {
     /// arguments.
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>>;
 
-    /// True if readers outside the machine do not need the latest rows of this table. Writes of entries that change
-    /// only such tables may be deferred and batched; after a crash, those entries are replayed.
-    fn is_private(&self, table: Table) -> bool {
-        let _ = table;
-        false
-    }
-
     /// Discards the in-memory state and reloads it from `rows`. Called at startup and after installing a snapshot.
     fn restore(&mut self, rows: &dyn RowsRead);
 
-    /// Called once the rows of all entries up to `index` are written and, except in private tables, visible to readers,
-    /// so that wake-ups can be sent. Never called within a batch.
+    /// Called once the rows of all entries up to `index` are visible to readers, so that wake-ups can be sent. Never
+    /// called within a batch.
     fn on_published(&mut self, index: u64);
+
+    /// The nodes that have to act on the entries applied since the last call. The leader tells them of the commit
+    /// without delay.
+    fn take_concerned_nodes(&mut self) -> Vec<NodeNumber> {
+        Vec::new()
+    }
 
     /// The time of the last applied entry.
     fn time(&self) -> time::LogTime {

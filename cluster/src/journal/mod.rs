@@ -6,7 +6,7 @@
 //! Invariant: every change after the floor (the index up to which records have been discarded) appears in a record with
 //! the same or a later index. That record is written atomically with the rows.
 //!
-//! It keeps the last 32 to 64 MB. It includes rows that were created and deleted within one batch, because another node
+//! It keeps the last 128 to 256 MB. It includes rows that were created and deleted within one batch, because another node
 //! may have fed them to PostgreSQL. A snapshot install, a repair or the start of a version without a journal resets it.
 //! The wipe after an erasure deletes its older part, since keys can name a person.
 
@@ -47,17 +47,24 @@ impl Position {
 }
 
 impl Cluster {
-    /// A consistent snapshot of the rows and the journal. It delays a wipe, so drop it soon.
+    /// A consistent snapshot of the applied rows and the journal. It delays a wipe, so drop it soon. This waits for the
+    /// apply thread, so the caller must hold no lock that the state machine needs.
     ///
     /// # Errors
     /// [`StoreError`] if the store is unreadable, or a snapshot is being installed.
     pub fn journal(&self) -> Result<JournalView<'_>, StoreError> {
+        self.core.applier.flush_blocking()?;
         JournalView::take(&self.core.store, self.core.group)
     }
 
     /// Watches the journal head: the lowest cursor at which a consumer has seen every journalled change.
     pub fn journal_head(&self) -> watch::Receiver<u64> {
         self.core.outputs.journal_head.subscribe()
+    }
+
+    /// True while commands that write many rows each are being applied, as during an import.
+    pub fn is_bulk_writing(&self) -> bool {
+        self.core.outputs.last_bulk_write.lock().is_some_and(|at| at.elapsed() < crate::limits::BULK_PAUSE_MAX)
     }
 
     pub fn data_dir(&self) -> &Path {

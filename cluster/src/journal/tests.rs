@@ -42,10 +42,12 @@ impl Node {
         self.applied.log_id = Some(id);
         let mut batch = WriteBatch::default();
         self.writer.on_applied(id);
-        self.writer.append(&mut batch, &overlay, index);
+        self.writer.on_changed(overlay.tables(), index);
+        overlay.publish(&mut batch);
         let key = keys::internal_row(GroupId::FIRST, APPLIED);
         self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
-        self.store.write(batch, false).expect("writable");
+        let append = |writes: &_, batch: &mut _| self.writer.append(batch, writes, index);
+        self.store.write_buffered(GroupId::FIRST, batch, append).expect("writable");
         Position::from_log_id(Some(id))
     }
 
@@ -62,7 +64,7 @@ impl Node {
     }
 
     fn changes(&self, cursor: u64, limit: usize) -> (Vec<u8>, u64) {
-        let (keys, cursor) = self.view().changes(cursor, limit);
+        let (keys, cursor) = self.view().changes(cursor, limit, |_| true);
         (keys.into_values().flatten().flatten().collect(), cursor)
     }
 }
@@ -112,5 +114,5 @@ fn oldest_segment_is_dropped_across_restarts() {
         node.write(1, index, &vec![0; half])
     });
     assert_eq!(written.map(|at| node.can_resume(at)), [false, true, true, true]);
-    assert_eq!(node.view().changes(0, 1).1, 3);
+    assert_eq!(node.view().changes(0, 1, |_| true).1, 3);
 }

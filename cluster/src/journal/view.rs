@@ -64,15 +64,20 @@ impl<'a> JournalView<'a> {
             && first.is_some_and(|first| first.leader == seen.leader)
     }
 
-    /// Returns the keys of the rows that changed after `cursor`, and the next cursor. Whole batches are read until
-    /// there are at least `limit` keys.
-    pub fn changes(&self, cursor: u64, limit: usize) -> (ChangedKeys, u64) {
+    /// Whether the changes after `cursor` are the next to be discarded.
+    pub fn expires_next(&self, cursor: u64) -> bool {
+        cursor < self.header.boundary.0
+    }
+
+    /// Returns the keys of the selected tables' rows that changed after `cursor`, and the next cursor. Whole batches
+    /// are read until there are at least `limit` keys.
+    pub fn changes(&self, cursor: u64, limit: usize, is_selected: impl Fn(Table) -> bool) -> (ChangedKeys, u64) {
         let (mut keys, mut count) = (ChangedKeys::new(), 0);
         for record in records(self.store, &self.snapshot, cursor + 1, Direction::Forward) {
             let Some(record) = self.latch(record) else {
                 break;
             };
-            for (table, key) in record.rows() {
+            for (table, key) in record.rows().filter(|(table, _)| is_selected(*table)) {
                 count += usize::from(keys.entry(table).or_default().insert(key.to_vec()));
             }
             if count >= limit {

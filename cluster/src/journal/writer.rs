@@ -7,7 +7,7 @@ use strowger_port::{Table, encoding};
 
 use super::{HEADER, Header, Position, Record, delete_through, records};
 use crate::raft::LogId;
-use crate::store::{Family, Overlay, Store, encode};
+use crate::store::{Family, Store, Writes, encode};
 use crate::{StoreError, limits};
 
 pub struct JournalWriter {
@@ -17,6 +17,7 @@ pub struct JournalWriter {
     /// The index of the last batch.
     written: u64,
     /// The index of the last record, or the floor.
+    last_record: u64,
     head: u64,
     offset: u64,
 }
@@ -33,6 +34,7 @@ impl JournalWriter {
             store,
             is_header_dirty: false,
             written: 0,
+            last_record: 0,
             head: 0,
             offset: 0,
         })
@@ -50,7 +52,9 @@ impl JournalWriter {
             // its earlier changes.
             Some(header) if header.incarnation + 1 >= incarnation && header.tables == self.header.tables => {
                 self.written = Position::from_log_id(applied).index;
-                (self.head, self.offset) = self.last_record()?.map_or(header.boundary, |last| (last.index, last.end()));
+                (self.last_record, self.offset) =
+                    self.read_last()?.map_or(header.boundary, |last| (last.index, last.end()));
+                self.head = self.last_record;
                 self.header = Header { incarnation, ..header };
                 self.put_header(&mut batch);
             }
@@ -65,7 +69,7 @@ impl JournalWriter {
         if applied.is_some() {
             delete_through(&self.store, batch, u64::MAX);
         }
-        (self.written, self.head, self.offset) = (at.index, at.index, 0);
+        (self.written, self.last_record, self.head, self.offset) = (at.index, at.index, at.index, 0);
         self.header.floor = at.index;
         self.header.boundary = (at.index, 0);
         self.header.leaders = vec![at];
@@ -82,28 +86,35 @@ impl JournalWriter {
         }
     }
 
-    /// Records the changes in `overlay`, which are those of the entries up to `index`.
-    pub fn append(&mut self, batch: &mut WriteBatch, overlay: &Overlay, index: u64) {
+    /// Advances the head if the entries up to `index` changed a journalled table. Their record follows with the rows.
+    pub fn on_changed(&mut self, tables: &[Table], index: u64) {
+        if tables.iter().any(|table| self.header.tables.contains(&(*table as u8))) {
+            self.head = index;
+        }
+    }
+
+    /// Records `writes`, which are those of the entries up to `index`.
+    pub fn append(&mut self, batch: &mut WriteBatch, writes: &Writes, index: u64) {
         let mut record = Record {
             index,
             previous: std::mem::replace(&mut self.written, index),
             offset: self.offset,
             body: Vec::new(),
         };
-        for (table, key) in overlay.touched() {
+        for (table, key) in writes.touched() {
             if self.header.tables.contains(&(*table as u8)) {
                 record.push(*table, key);
             }
         }
         if !record.body.is_empty() {
             self.store.put(batch, Family::Local, &Record::key(index), &record.value());
-            (self.head, self.offset) = (index, record.end());
+            (self.last_record, self.offset) = (index, record.end());
         }
         let (boundary, offset) = self.header.boundary;
         if self.offset >= offset + limits::JOURNAL_SEGMENT_BYTES {
             delete_through(&self.store, batch, boundary);
             self.header.floor = boundary;
-            self.header.boundary = (self.head, self.offset);
+            self.header.boundary = (self.last_record, self.offset);
             self.is_header_dirty = true;
         }
         if self.is_header_dirty {
@@ -116,7 +127,7 @@ impl JournalWriter {
         self.head
     }
 
-    fn last_record(&self) -> Result<Option<Record>, StoreError> {
+    fn read_last(&self) -> Result<Option<Record>, StoreError> {
         let snapshot = self.store.db().snapshot();
         let mut records = records(&self.store, &snapshot, self.written, Direction::Reverse);
         records.next().transpose()

@@ -43,10 +43,20 @@ impl AwaitedCommits {
     }
 }
 
+/// What an entry means to a follower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Relevance {
+    /// The follower has to act on it as soon as it is committed.
+    Urgent,
+    /// Its commit needs the follower, unless that is spare.
+    Normal,
+    /// The nodes for which it is urgent can commit it.
+    Spare,
+}
+
 /// Tracks the sent and pending commit notifications for one follower.
-pub struct CommitNotifier<IsUrgent, Notify> {
-    /// Matches entries that the follower has to act on immediately.
-    is_urgent: IsUrgent,
+pub struct CommitNotifier<Classify, Notify> {
+    relevance: Classify,
     /// Sends a request without waiting for a response.
     notify: Notify,
     spare: SpareFlag,
@@ -68,14 +78,14 @@ pub struct CommitNotifier<IsUrgent, Notify> {
     consecutive: u32,
 }
 
-impl<IsUrgent, Notify> CommitNotifier<IsUrgent, Notify>
+impl<Classify, Notify> CommitNotifier<Classify, Notify>
 where
-    IsUrgent: Fn(&Entry) -> bool + Send + 'static,
+    Classify: Fn(&Entry) -> Relevance + Send + 'static,
     Notify: Fn(&Request) + Send + 'static,
 {
-    pub fn new(is_urgent: IsUrgent, notify: Notify, spare: SpareFlag, awaited: watch::Receiver<u64>) -> Self {
+    pub fn new(relevance: Classify, notify: Notify, spare: SpareFlag, awaited: watch::Receiver<u64>) -> Self {
         Self {
-            is_urgent,
+            relevance,
             notify,
             spare,
             awaited,
@@ -154,7 +164,7 @@ where
 
     fn record_entries(&mut self, entries: &[Entry], now: Instant) {
         // Includes entries that were committed before this follower received them.
-        if let Some(entry) = entries.iter().rfind(|entry| (self.is_urgent)(entry)) {
+        if let Some(entry) = entries.iter().rfind(|entry| (self.relevance)(entry) == Relevance::Urgent) {
             self.last_urgent = entry.index();
         }
         if !entries.is_empty() {
@@ -177,9 +187,11 @@ where
             || self.is_awaited()
             || now < started + limits::COMMIT_NOTIFY_EAGER_PERIOD
             || self.deadline().is_some_and(|deadline| now >= deadline);
+        let is_spare =
+            self.spare.is_set() || request.entries.iter().all(|entry| (self.relevance)(entry) == Relevance::Spare);
         if let Some(backlog) = &mut self.backlog {
             backlog.add(request, now);
-            return if is_due { self.take_backlog() } else { None };
+            return if is_due || !is_spare { self.take_backlog() } else { None };
         }
         let needs_response = is_first || !request.entries.is_empty();
         if is_due {
@@ -188,7 +200,7 @@ where
             if !needs_response {
                 (self.notify)(&request);
             }
-        } else if needs_response && self.is_busy() && self.spare.is_set() {
+        } else if needs_response && self.is_busy() && is_spare {
             // The backlog inherits the deferred commit's start time, so that the two delays do not add up.
             let since = self.deferred.take().map_or(now, |(since, _)| since);
             self.backlog = Some(Backlog::new(request, since, now));
@@ -235,10 +247,13 @@ mod tests {
         }
     }
 
+    /// The index of an entry that another follower has proposed.
+    const PROPOSED_ELSEWHERE: u64 = 21;
+
     /// Commit indexes sent as one-way notifications.
     type Notified = Arc<Mutex<Vec<u64>>>;
 
-    type IsUrgent = Box<dyn Fn(&Entry) -> bool + Send>;
+    type Classify = Box<dyn Fn(&Entry) -> Relevance + Send>;
     type Notify = Box<dyn Fn(&Request) + Send>;
 
     fn commit_index(request: &Request) -> u64 {
@@ -246,18 +261,22 @@ mod tests {
     }
 
     /// A notifier whose urgent entries are those matching `is_urgent`.
-    fn notifier(is_urgent: fn(u64) -> bool) -> (Notified, CommitNotifier<IsUrgent, Notify>) {
+    fn notifier(is_urgent: fn(u64) -> bool) -> (Notified, CommitNotifier<Classify, Notify>) {
         let notified = Notified::default();
         let sink = notified.clone();
         let notify = move |request: &Request| sink.lock().expect("not poisoned").push(commit_index(request));
-        let is_urgent = move |entry: &Entry| is_urgent(entry.index());
+        let relevance = move |entry: &Entry| match entry.index() {
+            index if is_urgent(index) => Relevance::Urgent,
+            PROPOSED_ELSEWHERE => Relevance::Spare,
+            _ => Relevance::Normal,
+        };
         let spare = SpareFlag::default();
-        (notified, CommitNotifier::new(Box::new(is_urgent), Box::new(notify), spare, watch::channel(0).1))
+        (notified, CommitNotifier::new(Box::new(relevance), Box::new(notify), spare, watch::channel(0).1))
     }
 
     /// A notifier for a spare follower under load, which has received entries up to 19 and their commit notification.
     /// Entry 30 is urgent.
-    fn spare_follower(now: Instant) -> CommitNotifier<IsUrgent, Notify> {
+    fn spare_follower(now: Instant) -> CommitNotifier<Classify, Notify> {
         let (_, mut notifier) = notifier(|index| index == 30);
         notifier.process(request(1..2, 1), now - limits::COMMIT_NOTIFY_EAGER_PERIOD);
         for index in 2..20 {
@@ -323,6 +342,9 @@ mod tests {
         assert!(needed.spare.is_set(), "acks of committed entries are ignored");
         needed.spare.on_ack(19, 18, false);
         assert!(needed.process(request(20..21, 19), now).is_some());
+        assert!(needed.process(request(21..22, 20), now).is_none(), "the proposer completes the quorum");
+        let next = needed.process(request(22..23, 21), now).expect("needed again");
+        assert_eq!(summarise(&next), [20, 2, 21]);
         let later = now + limits::COMMIT_NOTIFY_DELAY_BUSY;
         assert!(spare_follower(now).process(request(20..21, 19), later).is_some());
     }

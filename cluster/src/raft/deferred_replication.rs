@@ -1,7 +1,8 @@
 //! Deferred replication to followers that are not needed for a quorum.
 //!
 //! An entry is committed once a majority has it, so no commit waits for the slowest followers. These are called
-//! *spare*. Under load, a spare follower gets several entries in one request and syncs its disk once for all of them.
+//! *spare*. So are all others if the followers that proposed an entry, and need it anyway, make a majority with the
+//! leader. Under load, a spare follower gets several entries in one request and syncs its disk once for all of them.
 //! If an entry is not committed within [`limits::SPARE_TIMEOUT`], the follower is needed after all, and its backlog is
 //! flushed.
 
@@ -45,6 +46,10 @@ impl MatchIndexes {
     /// Records that `node` has stored the entries up to index `last`.
     pub fn record(&self, node: NodeNumber, last: u64) {
         self.0.lock().matched.insert(node, last);
+    }
+
+    pub fn is_majority(&self, counts: impl Fn(NodeNumber) -> bool) -> bool {
+        is_quorum(&self.0.lock().voters, counts)
     }
 
     /// True if a majority has the entry `index`.

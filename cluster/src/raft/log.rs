@@ -412,8 +412,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     /// Records the commit position in memory only. It is persisted with the next append, so a crash may lose it. That
-    /// is safe: the applied position stored with the rows usually provides the same information, and any later entries
-    /// are still in the log and are committed again.
+    /// is safe: the entries after it are still in the log and are committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.shared.state.lock().committed = committed;
         Ok(())

@@ -1,14 +1,16 @@
-//! Applies the log on a dedicated thread, with one write batch per call.
+//! Applies the log on a dedicated thread.
 //!
-//! The thread owns the [`Machine`]; openraft reaches it through [`Applier`]. Rows and applied position are written in
-//! one unsynced batch: if a power failure loses it, its entries are replayed from the log. Entries that change only
-//! private rows ([`Machine::is_private`]) are buffered and written with a later batch. Invariant: `on_published` and
-//! all replies follow the write of every non-private row.
+//! The thread owns the [`Machine`]; openraft reaches it through [`Applier`]. Applied rows go into the store's
+//! write-behind buffer, where readers see them at once. The buffer is flushed with the applied position in one unsynced
+//! batch, so a row that changes often reaches RocksDB once. If a crash loses either, the entries are replayed from the
+//! log. Invariant: `on_published` and all replies follow the publication of the rows.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use futures_util::{Stream, StreamExt};
 use openraft::entry::{RaftEntry, RaftPayload};
@@ -20,8 +22,9 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use strowger_lease::{BootTime, ClusterClock};
 use strowger_port::{EntryMeta, Machine, Proposal, Table};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
+use super::commit_notify::AwaitedCommits;
 use super::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotRows};
 use super::{Entry, LeaderId, LogId, Payload, Replies, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::admission;
@@ -78,9 +81,13 @@ pub struct ApplyOutputs {
     pub journal_head: watch::Sender<u64>,
     /// The leader that appended the last applied entry.
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
+    /// See [`crate::Cluster::is_bulk_writing`].
+    pub last_bulk_write: Arc<Mutex<Option<Instant>>>,
     /// Cluster time, which never falls behind the applied entries.
     pub clock: Arc<ClusterClock>,
     pub stats: Arc<ApplyStats>,
+    /// Raised for the nodes that have to act on an applied entry.
+    pub awaited_commits: AwaitedCommits,
     /// The unsupported feature level that halted apply.
     pub unsupported_level: Arc<OnceLock<u32>>,
 }
@@ -100,13 +107,14 @@ enum ApplyRequest {
         done: oneshot::Sender<io::Result<()>>,
     },
     Hash(oneshot::Sender<(u64, [u8; 16])>),
-    /// Flushes the buffered entries.
-    Flush(oneshot::Sender<Result<(), StoreError>>),
+    /// Flushes the buffered rows, and passes on the result.
+    Flush(Box<dyn FnOnce(Result<(), StoreError>) + Send>),
 }
 
 /// openraft's handle to the apply thread.
 #[derive(Clone)]
 pub struct Applier {
+    /// Unbounded, because every caller waits for its reply.
     requests: mpsc::Sender<ApplyRequest>,
     store: Arc<Store>,
     group: GroupId,
@@ -124,9 +132,7 @@ impl Applier {
         journal_tables: &[Table],
     ) -> Result<Self, StoreError> {
         let rows = StoredRows::new(store.clone(), group);
-        let tables = journal_tables.iter().copied();
-        // Private tables are left out, because no reader outside the state machine needs their latest rows.
-        let journal = JournalWriter::new(store.clone(), tables.filter(|table| !machine.is_private(*table)))?;
+        let journal = JournalWriter::new(store.clone(), journal_tables.iter().copied())?;
         let mut worker = Worker {
             store: store.clone(),
             group,
@@ -135,15 +141,15 @@ impl Applier {
             rows,
             journal,
             applied: AppliedPosition::default(),
-            buffered: 0,
+            flush_due: None,
             data_dir: data_dir.to_owned(),
             outputs,
         };
         worker.resume_installation()?;
         worker.load()?;
-        let (requests, inbox) = mpsc::channel(64);
+        let (requests, inbox) = mpsc::channel();
         let threads = store.threads();
-        threads.spawn("cluster-apply", move || worker.run(inbox))?;
+        threads.spawn("cluster-apply", move || worker.run(&inbox))?;
         Ok(Self { requests, store, group })
     }
 
@@ -155,16 +161,27 @@ impl Applier {
     async fn call<T>(&self, make_request: impl FnOnce(oneshot::Sender<T>) -> ApplyRequest) -> io::Result<T> {
         let (reply_tx, reply_rx) = oneshot::channel();
         let closed = || io::Error::other(StoreError::Closed);
-        self.requests.send(make_request(reply_tx)).await.map_err(|_| closed())?;
+        self.requests.send(make_request(reply_tx)).map_err(|_| closed())?;
         reply_rx.await.map_err(|_| closed())
     }
 
     /// Pins a view of the rows of all applied entries, and returns its position.
     pub async fn view(&self) -> Result<(SnapshotMeta, PinnedView), StoreError> {
-        // Buffered entries exist only in the overlay, and a view without them would lag behind the applied position.
-        let written = self.call(ApplyRequest::Flush).await;
+        // A view reads only RocksDB.
+        let written = self.call(|done| ApplyRequest::Flush(Box::new(|result| drop(done.send(result))))).await;
         written.map_err(|_| StoreError::Closed)??;
         PinnedView::take(self.store.clone(), self.group).await
+    }
+
+    /// Waits until RocksDB has the rows of all applied entries.
+    pub fn flush_blocking(&self) -> Result<(), StoreError> {
+        if self.store.buffered_bytes() == 0 {
+            return Ok(());
+        }
+        let (done, flushed) = mpsc::channel();
+        let request = ApplyRequest::Flush(Box::new(move |result| drop(done.send(result))));
+        self.requests.send(request).map_err(|_| StoreError::Closed)?;
+        flushed.recv().map_err(|_| StoreError::Closed)?
     }
 
     async fn pin(&self) -> io::Result<Snapshot> {
@@ -184,15 +201,15 @@ struct Worker {
     rows: StoredRows,
     journal: JournalWriter,
     applied: AppliedPosition,
-    /// Applied entries whose rows are still only in `overlay`.
-    buffered: u64,
+    /// Set while the stored position is behind `applied`.
+    flush_due: Option<Instant>,
     data_dir: PathBuf,
     outputs: ApplyOutputs,
 }
 
 impl Worker {
-    fn run(mut self, mut inbox: mpsc::Receiver<ApplyRequest>) {
-        while let Some(request) = inbox.blocking_recv() {
+    fn run(mut self, inbox: &mpsc::Receiver<ApplyRequest>) {
+        while let Some(request) = self.next_request(inbox) {
             // Send errors are ignored: they mean that the caller is gone.
             match request {
                 ApplyRequest::Position(reply_tx) => drop(reply_tx.send(self.applied.clone())),
@@ -214,18 +231,34 @@ impl Worker {
                     let index = self.applied.log_id.map_or(0, |id| id.index);
                     let _ = reply_tx.send((index, self.machine.state_hash()));
                 }
-                ApplyRequest::Flush(reply_tx) => drop(reply_tx.send(self.flush_buffered())),
+                ApplyRequest::Flush(done) => done(self.flush_buffered()),
             }
         }
         // If this fails, the next start applies those entries again.
         let _ = self.flush_buffered();
     }
 
+    /// Waits for a request, and flushes the buffer whenever it is due. The previous request has its reply by then.
+    fn next_request(&mut self, inbox: &mpsc::Receiver<ApplyRequest>) -> Option<ApplyRequest> {
+        if let Some(due) = self.flush_due {
+            let wait = due.saturating_duration_since(Instant::now());
+            if !wait.is_zero() && self.store.buffered_bytes() < limits::BUFFERED_BYTES_MAX {
+                match inbox.recv_timeout(wait) {
+                    Err(RecvTimeoutError::Timeout) => {}
+                    received => return received.ok(),
+                }
+            }
+            // An error is latched, which fences the node.
+            let _ = self.flush_buffered();
+        }
+        inbox.recv().ok()
+    }
+
     fn load(&mut self) -> Result<(), StoreError> {
         let key = keys::internal_row(self.group, APPLIED);
         self.applied = self.store.load(Family::State, &key, "applied position")?.unwrap_or_default();
         self.overlay = Overlay::new(self.rows.clone());
-        self.buffered = 0;
+        self.flush_due = None;
         self.journal.resume(self.applied.log_id)?;
         self.machine.restore(&self.rows);
         self.check_latch()?;
@@ -268,7 +301,7 @@ impl Worker {
         }
     }
 
-    /// Applies entries and writes their rows. `written` receives the replies of only those entries that were applied
+    /// Applies entries and publishes their rows. `written` receives the replies of only those entries that were applied
     /// successfully.
     fn apply(
         &mut self,
@@ -301,34 +334,37 @@ impl Worker {
         }
         // If a corrupt row was read during apply, the whole batch must be discarded.
         self.check_latch()?;
-        self.buffered += count;
-        // Only writes to the overlay can be buffered. An internal command writes directly to `batch`, which must
-        // therefore be written now.
-        if !(only_machine_commands && result.is_ok() && self.may_buffer()) {
+        let index = self.applied.log_id.map_or(0, |id| id.index);
+        let has_secrets = self.overlay.tables().contains(&Table::Secret);
+        // A node that restarts without a quorum cannot tell that its last entries were committed, and so does not replay
+        // them. It still needs the current site for emergency calls.
+        let has_site = self.overlay.tables().contains(&Table::Site);
+        // Internal commands and wipe markers write directly to `batch`, and their readers do not look in the buffer.
+        let may_buffer = only_machine_commands && result.is_ok() && !self.overlay.has_pending_wipe() && !has_site;
+        self.journal.on_changed(self.overlay.tables(), index);
+        self.overlay.publish(&mut batch);
+        self.flush_due.get_or_insert_with(|| Instant::now() + limits::BUFFERED_TIME_MAX);
+        if has_secrets {
+            self.store.bump_secrets_version();
+        }
+        if !may_buffer {
             self.write(batch)?;
         }
-        let index = self.applied.log_id.map_or(0, |id| id.index);
         self.outputs.stats.entries.fetch_add(count, Ordering::Relaxed);
         self.publish_applied();
         self.machine.on_published(index);
+        for node in self.machine.take_concerned_nodes() {
+            self.outputs.awaited_commits.request(node, index);
+        }
         *written = responses;
         result
     }
 
-    /// Whether the unwritten rows are all private and within the buffer limits.
-    fn may_buffer(&self) -> bool {
-        let mut tables = self.overlay.tables().iter();
-        self.buffered < limits::BUFFERED_ENTRIES_MAX
-            && self.overlay.row_count() < limits::BUFFERED_ROWS_MAX
-            && !self.overlay.has_pending_wipe()
-            && tables.all(|table| self.machine.is_private(*table))
-    }
-
     fn flush_buffered(&mut self) -> Result<(), StoreError> {
-        if self.buffered == 0 {
+        if self.flush_due.is_none() {
             return Ok(());
         }
-        // After an error, the overlay may hold a partially applied entry.
+        // After an error, `applied` may include entries whose rows were discarded.
         self.check_latch()?;
         let result = self.write(WriteBatch::default());
         self.latch_error(result.as_ref().err());
@@ -336,23 +372,13 @@ impl Worker {
     }
 
     /// Writes `batch` together with the rows of all applied entries and their position.
-    fn write(&mut self, mut batch: WriteBatch) -> Result<(), StoreError> {
-        // Preallocate: a growing batch is reallocated repeatedly, each time into fresh pages.
-        if batch.is_empty() {
-            let bytes = self.overlay.bytes() + limits::BATCH_POSITION_BYTES;
-            batch = WriteBatch::with_capacity_bytes(bytes);
-        }
-        let has_secrets = self.overlay.tables().contains(&Table::Secret);
+    fn write(&mut self, batch: WriteBatch) -> Result<(), StoreError> {
         let index = self.applied.log_id.map_or(0, |id| id.index);
-        self.journal.append(&mut batch, &self.overlay, index);
-        self.overlay.drain_into(&mut batch);
-        let key = keys::internal_row(self.group, APPLIED);
-        self.store.put(&mut batch, Family::State, &key, &encode(&self.applied));
-        self.buffered = 0;
-        self.store.write(batch, false)?;
-        if has_secrets {
-            self.store.bump_secrets_version();
-        }
+        self.store.write_buffered(self.group, batch, |writes, batch| {
+            self.journal.append(batch, writes, index);
+            self.store.put(batch, Family::State, &keys::internal_row(self.group, APPLIED), &encode(&self.applied));
+        })?;
+        self.flush_due = None;
         Ok(())
     }
 
@@ -367,7 +393,13 @@ impl Worker {
             Payload::Batch { stamp_ms, proposals } => {
                 let meta = EntryMeta { index: entry.index(), stamp_ms: *stamp_ms };
                 self.check_level(proposals)?;
+                let puts = self.overlay.puts();
                 let replies = self.machine.apply(&mut self.overlay, meta, proposals);
+                if self.overlay.puts() - puts >= limits::BULK_ROWS_MIN * proposals.len().max(1) {
+                    *self.outputs.last_bulk_write.lock() = Some(Instant::now());
+                    // Such rows rarely change again, so merging them with later ones would save nothing.
+                    self.flush_due = Some(Instant::now());
+                }
                 let stats = &self.outputs.stats;
                 stats.proposals.fetch_add(proposals.len() as u64, Ordering::Relaxed);
                 Ok(Replies { replies, internal: None })
@@ -521,7 +553,7 @@ impl RaftStateMachine<Types> for Applier {
             if !batch.is_empty() {
                 let applying = self.call(|done| ApplyRequest::Apply { entries: batch, done });
                 let (responses, result) = applying.await?;
-                // Entries that were written before an error still get their replies.
+                // Entries that were applied before an error still get their replies.
                 for (responder, replies) in responses {
                     responder.send(replies);
                 }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 use strowger_supervisor::task;
 
-use super::commit_notify::{AwaitedCommits, CommitNotifier};
+use super::commit_notify::{AwaitedCommits, CommitNotifier, Relevance};
 use super::deferred_replication::{MatchIndexes, SpareFlag};
 use super::log::LogStore;
 use super::messages::{self, AppendEntriesResponse};
@@ -130,16 +130,22 @@ impl PeerClient {
     }
 }
 
-/// True if `node` has to act on the entry as soon as it is committed.
-fn is_urgent_for(entry: &Entry, node: NodeNumber, is_proposer_local: fn(&[u8]) -> bool) -> bool {
-    let EntryPayload::Normal(EntryData(payload)) = &entry.payload else {
-        return true;
-    };
-    match &**payload {
-        Payload::Batch { proposals, .. } => {
-            proposals.iter().any(|proposal| proposal.request.node == node || !is_proposer_local(&proposal.command))
+impl Network {
+    fn relevance(&self, entry: &Entry, follower: NodeNumber) -> Relevance {
+        let EntryPayload::Normal(EntryData(payload)) = &entry.payload else {
+            return Relevance::Urgent;
+        };
+        let Payload::Batch { proposals, .. } = &**payload else {
+            return Relevance::Urgent;
+        };
+        let is_proposer = |node| proposals.iter().any(|proposal| proposal.request.node == node);
+        if is_proposer(follower) || !proposals.iter().all(|proposal| (self.is_proposer_local)(&proposal.command)) {
+            Relevance::Urgent
+        } else if self.match_indexes.is_majority(|node| node == self.node || is_proposer(node)) {
+            Relevance::Spare
+        } else {
+            Relevance::Normal
         }
-        Payload::Internal { .. } => true,
     }
 }
 
@@ -158,10 +164,10 @@ impl RaftNetworkV2<Types> for PeerClient {
         let notify = move |request: &AppendEntriesRequest<Types>| {
             transport.notify(target, StreamKind::Append, &crate::store::encode(request));
         };
-        let is_proposer_local = self.network.is_proposer_local;
-        let is_urgent = move |entry: &Entry| is_urgent_for(entry, target, is_proposer_local);
+        let network = self.network.clone();
+        let relevance = move |entry: &Entry| network.relevance(entry, target);
         let awaited = self.network.awaited_commits.subscribe(target);
-        let requests = CommitNotifier::new(is_urgent, notify, self.spare.clone(), awaited).filter(requests);
+        let requests = CommitNotifier::new(relevance, notify, self.spare.clone(), awaited).filter(requests);
         stream_append_sequential(self, requests, option)
     }
 
@@ -181,11 +187,15 @@ impl RaftNetworkV2<Types> for PeerClient {
         let committed_before = self.network.log.committed();
         let call = self.rpc(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let response = call.await?;
-        if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
+        if let Some(entry) = rpc.entries.last() {
+            let last = entry.index();
             self.network.match_indexes.record(self.network.node, self.network.log.flushed());
             // Evaluated before this ack is recorded, so that it shows whether a majority existed without this follower.
             let is_late = self.network.log.committed() >= last || self.network.match_indexes.has_majority(last);
-            self.spare.on_ack(last, committed_before, is_late);
+            // Only such an entry is a fair race between the followers.
+            if self.network.relevance(entry, self.target) == Relevance::Normal {
+                self.spare.on_ack(last, committed_before, is_late);
+            }
             if matches!(response, AppendEntriesResponse::Success) {
                 self.network.match_indexes.record(self.target, last);
             }

@@ -14,13 +14,14 @@ mod pressure;
 mod rows;
 mod threads;
 mod wal;
+mod writes;
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use rocksdb::{
     BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction, IteratorMode, LogLevel,
     Options, ReadOptions, WriteBatch, WriteOptions,
@@ -36,6 +37,7 @@ pub use pressure::WritePressure;
 pub use rows::{StoredRows, walk_rows};
 pub(crate) use strowger_port::encoding::encode;
 pub use threads::Threads;
+pub(crate) use writes::Writes;
 
 /// Column families.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -70,9 +72,18 @@ impl Family {
     }
 }
 
+/// Applied rows that RocksDB does not have yet. Only the apply thread changes it.
+#[derive(Default)]
+struct WriteBehind {
+    writes: Writes,
+    /// How many writes of the buffer to RocksDB have begun.
+    flushes: u64,
+}
+
 /// The open store. Shared behind an `Arc`.
 pub struct Store {
     db: DB,
+    buffer: RwLock<WriteBehind>,
     error_latch: ErrorLatch,
     /// Start times of the writes in progress.
     pending_writes: Mutex<Vec<Instant>>,
@@ -125,6 +136,7 @@ impl Store {
     fn from_db(db: DB) -> Arc<Self> {
         Arc::new(Self {
             db,
+            buffer: RwLock::default(),
             error_latch: ErrorLatch::default(),
             pending_writes: Mutex::default(),
             last_sync: Mutex::default(),
@@ -227,6 +239,35 @@ impl Store {
             self.timed(|| self.db.flush_wal(true))?;
             *self.last_sync.lock() = Some((Instant::now(), started.elapsed()));
         }
+        Ok(())
+    }
+
+    /// An upper bound on the size of the rows that are only in the write-behind buffer; 0 if there are none.
+    pub(crate) fn buffered_bytes(&self) -> usize {
+        self.buffer.read().writes.bytes()
+    }
+
+    /// Moves the buffered rows to RocksDB, unsynced, in one write with `batch` and with what `complete` adds to it.
+    pub(crate) fn write_buffered(
+        &self,
+        group: keys::GroupId,
+        mut batch: WriteBatch,
+        complete: impl FnOnce(&Writes, &mut WriteBatch),
+    ) -> Result<(), StoreError> {
+        self.buffer.write().flushes += 1;
+        {
+            let writes = &self.buffer.read().writes;
+            // Preallocate: a growing batch is reallocated repeatedly, each time into fresh pages.
+            if batch.is_empty() {
+                batch = WriteBatch::with_capacity_bytes(writes.bytes() + limits::BATCH_POSITION_BYTES);
+            }
+            writes.stage(self, group, &mut batch);
+            complete(writes, &mut batch);
+        }
+        self.write(batch, false)?;
+        // Freed after the lock is released.
+        let written = std::mem::take(&mut self.buffer.write().writes);
+        drop(written);
         Ok(())
     }
 
@@ -344,6 +385,9 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
             let mut table = BlockBasedOptions::default();
             table.set_bloom_filter(10.0, false);
             options.set_block_based_table_factory(&table);
+            // Nearly every lookup of an import is for a new key. This filter spares it the search of the memtable.
+            options.set_memtable_prefix_bloom_ratio(0.005);
+            options.set_memtable_whole_key_filtering(true);
         }
         ColumnFamilyDescriptor::new(family.name(), options)
     })

@@ -1,77 +1,49 @@
-//! The rows as `apply` sees them: the current batch's writes shadow the stored rows.
+//! The rows as `apply` sees them: the current batch's writes shadow the committed rows.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::collections::BTreeSet;
 
 use rocksdb::WriteBatch;
 use strowger_port::{Row, Rows, RowsRead, Table};
 
-use super::checksum::Checksummer;
 use super::rows::StoredRows;
+use super::writes::{PendingWrite, RowKey, Writes, shadow};
 use super::{Family, keys};
 
-/// An upper bound on a row's overhead in a batch: lengths, group, table and checksum.
-const ROW_FRAME_BYTES: usize = 48;
-
-/// A pending write.
-struct PendingWrite {
-    /// `None` means deleted.
-    value: Option<Vec<u8>>,
-    /// The store is known to have no row with this key.
-    is_new: bool,
-    /// The savepoint after which it was last written.
-    savepoint: u64,
-}
-
-/// The writes of one batch, layered over the stored rows.
+/// The writes of one batch, layered over the committed rows.
 pub struct Overlay {
     stored: StoredRows,
-    written: BTreeMap<(Table, Vec<u8>), PendingWrite>,
-    /// Rows that were created and deleted within this batch. They still count as touched, because a node with different
-    /// batch boundaries may have stored them in between.
-    transient: Vec<(Table, Vec<u8>)>,
+    written: Writes,
     /// The tables of these writes.
     tables: Vec<Table>,
     /// Rows whose old versions must be erased from disk.
-    to_wipe: BTreeSet<(Table, Vec<u8>)>,
+    to_wipe: BTreeSet<RowKey>,
+    puts: usize,
     /// The number of the last savepoint.
     savepoint: u64,
     /// Writes from before the last savepoint that have since been overwritten. A rollback restores them.
-    undo: Vec<((Table, Vec<u8>), PendingWrite)>,
+    undo: Vec<(RowKey, PendingWrite)>,
 }
 
 impl Overlay {
     pub fn new(stored: StoredRows) -> Self {
         Self {
             stored,
-            written: BTreeMap::new(),
-            transient: Vec::new(),
+            written: Writes::default(),
             tables: Vec::new(),
             to_wipe: BTreeSet::new(),
+            puts: 0,
             savepoint: 0,
             undo: Vec::new(),
         }
-    }
-
-    /// The approximate size of the writes in a batch.
-    pub(crate) fn bytes(&self) -> usize {
-        let rows = self.written.iter();
-        let bytes = rows.map(|((_, key), row)| key.len() + row.value.as_ref().map_or(0, Vec::len));
-        bytes.map(|bytes| bytes + ROW_FRAME_BYTES).sum()
     }
 
     pub(crate) fn tables(&self) -> &[Table] {
         &self.tables
     }
 
-    /// Every row that was written or deleted.
-    pub(crate) fn touched(&self) -> impl Iterator<Item = &(Table, Vec<u8>)> {
-        self.written.keys().chain(&self.transient)
-    }
-
-    pub(crate) fn row_count(&self) -> usize {
-        self.written.len()
+    /// How many rows have been put so far.
+    pub(crate) fn puts(&self) -> usize {
+        self.puts
     }
 
     /// Whether any row is marked for erasure.
@@ -79,119 +51,69 @@ impl Overlay {
         !self.to_wipe.is_empty()
     }
 
-    /// Moves the writes and their wipe markers into `batch`.
+    /// Moves the writes into the store's write-behind buffer, where readers see them. Their wipe markers go into
+    /// `batch`, which must then be written with the buffer.
+    pub(crate) fn publish(&mut self, batch: &mut WriteBatch) {
+        let written = self.take(batch);
+        self.stored.store().buffer.write().writes.extend(written);
+    }
+
+    /// Moves the writes and their wipe markers into `batch`, for a store whose buffer is unused.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
-        let store = self.stored.store();
-        let (mut checksummer, mut full) = (Checksummer::default(), Vec::new());
-        let mut last = None;
+        self.take(batch).stage(self.stored.store(), self.stored.group(), batch);
+    }
+
+    fn take(&mut self, batch: &mut WriteBatch) -> Writes {
         self.tables.clear();
-        self.transient.clear();
         self.undo.clear();
-        for ((table, key), PendingWrite { value, .. }) in std::mem::take(&mut self.written) {
-            let family = keys::family_of(table);
-            // Cache the handle: RocksDB looks families up by name, and the rows of a table are adjacent.
-            last.take_if(|(cached, _)| *cached != family);
-            let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
-            keys::row_into(self.stored.group(), table, &key, &mut full);
-            match value {
-                Some(value) => batch.put_cf(handle, &full, checksummer.append_checksum(family, &full, &value)),
-                None => batch.delete_cf(handle, &full),
-            }
-        }
         for (table, key) in std::mem::take(&mut self.to_wipe) {
             let family = keys::family_of(table);
             // The other families are small, so every wipe compacts them in full.
             if matches!(family, Family::Crm | Family::CrmIdx) {
                 let full = keys::row(self.stored.group(), table, &key);
-                store.put(batch, Family::Local, &keys::wipe_marker(family, &full), &[]);
+                self.stored.store().put(batch, Family::Local, &keys::wipe_marker(family, &full), &[]);
             }
         }
-    }
-
-    fn written_from(
-        &self,
-        table: Table,
-        prefix: &[u8],
-        after: Option<&[u8]>,
-    ) -> impl Iterator<Item = (&Vec<u8>, &Option<Vec<u8>>)> {
-        let start = match after {
-            Some(after) if after >= prefix => Bound::Excluded((table, after.to_vec())),
-            _ => Bound::Included((table, prefix.to_vec())),
-        };
-        let prefix = prefix.to_vec();
-        self.written
-            .range((start, Bound::Unbounded))
-            .take_while(move |((row_table, key), _)| *row_table == table && key.starts_with(&prefix))
-            .map(|((_, key), row)| (key, &row.value))
+        std::mem::take(&mut self.written)
     }
 
     fn write(&mut self, table: Table, key: &[u8], value: Option<Vec<u8>>, is_new: bool) {
         if !self.tables.contains(&table) {
             self.tables.push(table);
         }
+        self.puts += usize::from(value.is_some());
         let savepoint = self.savepoint;
-        let mut row = PendingWrite { value, is_new, savepoint };
-        match self.written.entry((table, key.to_vec())) {
-            Entry::Vacant(entry) => drop(entry.insert(row)),
-            Entry::Occupied(mut entry) => {
-                // Only the first write of the batch knows whether the store has this row. A `put_new` after a delete
-                // must not cancel that delete.
-                row.is_new = entry.get().is_new;
-                let replaced = if row.is_new && row.value.is_none() {
-                    let (key, replaced) = entry.remove_entry();
-                    self.transient.push(key);
-                    replaced
-                } else {
-                    entry.insert(row)
-                };
-                // Only the version from before the savepoint is needed for a rollback.
-                if replaced.savepoint != savepoint {
-                    self.undo.push(((table, key.to_vec()), replaced));
-                }
-            }
+        let replaced = self.written.insert((table, key.to_vec()), PendingWrite { value, is_new, savepoint });
+        // Only the version from before the savepoint is needed for a rollback.
+        if let Some(replaced) = replaced.filter(|replaced| replaced.savepoint != savepoint) {
+            self.undo.push(((table, key.to_vec()), replaced));
         }
     }
 }
 
 impl RowsRead for Overlay {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
-        match self.written.get(&(table, key.to_vec())) {
+        match self.written.rows.get(&(table, key.to_vec())) {
             Some(row) => row.value.clone(),
             None => self.stored.get(table, key),
         }
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let mut rows = Vec::new();
-        let mut written = self.written_from(table, prefix, after).peekable();
-        let mut stored = self.stored.walk(table, prefix, after).peekable();
-        while rows.len() < limit {
-            let stored_first = match (stored.peek(), written.peek()) {
-                (None, None) => break,
-                (Some(Err(_)), _) => {
-                    if let Some(Err(error)) = stored.next() {
-                        self.stored.store().error_latch().raise(&error);
-                    }
-                    return Vec::new();
-                }
-                (Some(Ok(_)), None) => true,
-                (None, Some(_)) => false,
-                (Some(Ok((key, _))), Some((written_key, _))) if key == *written_key => {
-                    // The batch contains a newer version of this row, so skip the stored one.
-                    stored.next();
-                    continue;
-                }
-                (Some(Ok((key, _))), Some((written_key, _))) => key < *written_key,
-            };
-            if stored_first {
-                if let Some(Ok(row)) = stored.next() {
-                    rows.push(row);
-                }
-            } else if let Some((key, Some(value))) = written.next() {
-                rows.push((key.clone(), value.clone()));
-            }
-        }
-        rows
+        let written = self.written.range(table, prefix, after);
+        // Each deletion may hide one of the rows below.
+        let mut live = 0;
+        let reached = written.clone().take_while(|(_, value)| {
+            live += usize::from(value.is_some());
+            live <= limit
+        });
+        let deleted = reached.filter(|(_, value)| value.is_none()).count();
+        let stored = self.stored.walk(table, prefix, after, limit.saturating_add(deleted));
+        let rows = shadow(written.map(|(key, value)| (key.clone(), value.clone())), stored);
+        rows.take(limit).collect::<Result<_, _>>().unwrap_or_else(|error| {
+            self.stored.store().error_latch().raise(&error);
+            Vec::new()
+        })
     }
 }
 
@@ -220,16 +142,58 @@ impl Rows for Overlay {
     fn rollback(&mut self) -> bool {
         // `tables` and `to_wipe` are not rolled back. At worst, their stale entries cause an earlier write or an extra
         // compaction.
-        self.written.retain(|_, row| row.savepoint != self.savepoint);
-        self.written.extend(self.undo.drain(..));
+        self.written.rows.retain(|_, row| row.savepoint != self.savepoint);
+        self.written.rows.extend(self.undo.drain(..));
         true
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use rand::{RngExt, SeedableRng};
+
     use super::super::{Store, keys::GroupId};
     use super::*;
+
+    #[test]
+    fn every_layer_reads_like_one_map() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let store = Store::open(dir.path()).expect("open");
+        let stored = StoredRows::new(store.clone(), GroupId::FIRST);
+        let (mut overlay, mut rng) = (Overlay::new(stored.clone()), rand::rngs::StdRng::seed_from_u64(1));
+        let (mut applied, mut published) = (BTreeMap::<Vec<u8>, Vec<u8>>::new(), BTreeMap::new());
+        for step in 0..5_000_u32 {
+            let (key, value) = (vec![rng.random_range(0..2), rng.random_range(0..8)], step.to_be_bytes().to_vec());
+            match rng.random_range(0..20) {
+                0..8 => {
+                    overlay.delete(Table::Call, &key);
+                    applied.remove(&key);
+                }
+                8..17 if applied.insert(key.clone(), value.clone()).is_none() => {
+                    overlay.put_new(Table::Call, &key, value)
+                }
+                8..17 => overlay.put(Table::Call, &key, value),
+                17 => store.write_buffered(GroupId::FIRST, WriteBatch::default(), |_, _| {}).expect("written"),
+                _ => {
+                    overlay.publish(&mut WriteBatch::default());
+                    published.clone_from(&applied);
+                }
+            }
+            let (after, limit) = (rng.random_bool(0.5).then_some(&key[..]), rng.random_range(0..5));
+            for (rows, expected) in [(&overlay as &dyn RowsRead, &applied), (&stored, &published)] {
+                assert_eq!(rows.get(Table::Call, &key).as_ref(), expected.get(&key), "step {step}");
+                let page =
+                    expected.clone().into_iter().filter(|(other, _)| other[0] == key[0] && Some(&other[..]) > after);
+                assert_eq!(
+                    rows.scan(Table::Call, &key[..1], after, limit),
+                    Vec::from_iter(page.take(limit)),
+                    "step {step}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn writes_shadow_stored_rows_in_key_order() {

@@ -1,4 +1,4 @@
-//! Reads committed rows from any thread.
+//! Reads committed rows from any thread, out of the write-behind buffer and RocksDB.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,6 +9,7 @@ use strowger_port::{Row, RowsRead, Table};
 
 use super::Store;
 use super::keys::{self, GroupId};
+use super::writes::shadow;
 use crate::error::StoreError;
 
 /// Committed rows of one group. Reading a corrupt value fences the node. The read then unwinds on a [`strict`] thread,
@@ -37,19 +38,41 @@ impl StoredRows {
         strict::abort(&"the store has failed");
     }
 
-    /// Iterates over the rows with `prefix`, starting after the key `after`.
+    /// Iterates over the rows with `prefix`, starting after the key `after`. Only the first `limit` are valid.
     pub(crate) fn walk(
         &self,
         table: Table,
         prefix: &[u8],
         after: Option<&[u8]>,
+        limit: usize,
     ) -> impl Iterator<Item = Result<Row, StoreError>> + '_ {
-        walk_rows(&self.store, self.group, ReadOptions::default(), table, prefix, after)
+        loop {
+            // The buffered rows are copied, so that no disk read holds the lock that `apply` needs.
+            let (mut buffered, mut live) = (Vec::new(), 0);
+            let buffer = self.store.buffer.read();
+            for (key, value) in buffer.writes.range(table, prefix, after) {
+                if live == limit {
+                    break;
+                }
+                live += usize::from(value.is_some());
+                buffered.push((key.clone(), value.clone()));
+            }
+            let flushes = buffer.flushes;
+            drop(buffer);
+            let stored = walk_rows(&self.store, self.group, ReadOptions::default(), table, prefix, after);
+            // The iterator sees RocksDB as of its creation. After another flush, that may be newer than the copy.
+            if self.store.buffer.read().flushes == flushes {
+                return shadow(buffered.into_iter(), stored);
+            }
+        }
     }
 }
 
 impl RowsRead for StoredRows {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+        if let Some(row) = self.store.buffer.read().writes.rows.get(&(table, key.to_vec())) {
+            return row.value.clone();
+        }
         let full = keys::row(self.group, table, key);
         self.store.read(keys::family_of(table), &full).unwrap_or_else(|error| {
             self.fail(&error);
@@ -58,7 +81,7 @@ impl RowsRead for StoredRows {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let rows: Result<_, _> = self.walk(table, prefix, after).take(limit).collect();
+        let rows: Result<_, _> = self.walk(table, prefix, after, limit).take(limit).collect();
         rows.unwrap_or_else(|error| {
             self.fail(&error);
             Vec::new()
@@ -70,7 +93,7 @@ impl RowsRead for StoredRows {
     }
 }
 
-/// [`StoredRows::walk`] with read options, such as a snapshot.
+/// Iterates over the rows in RocksDB, without the buffered ones. `options` may name a snapshot.
 pub fn walk_rows<'a>(
     store: &'a Store,
     group: GroupId,

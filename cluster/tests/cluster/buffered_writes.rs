@@ -1,51 +1,42 @@
-//! Entries that change only private rows are written lazily, and are never lost as a result.
+//! Applied rows reach RocksDB lazily. Readers see them meanwhile, and a crash loses none.
 
 use std::process::Command;
 
-use strowger_cluster::{Cluster, limits};
+use strowger_cluster::Cluster;
 use strowger_kit::cluster::{block_on, start_first_node, write};
-use strowger_port::Table;
+use strowger_port::{RowsRead, Table};
 
-fn is_stored(cluster: &Cluster, key: &str) -> bool {
-    let rows = cluster.rows();
-    rows.get(Table::Registration, key.as_bytes()).is_some()
+fn is_visible(cluster: &Cluster, key: &str) -> bool {
+    cluster.rows().get(Table::Call, key.as_bytes()).is_some()
 }
 
 #[test]
-fn buffered_rows_are_flushed_when_needed() {
-    let mut node = start_first_node(|_| {});
+fn every_reader_sees_buffered_rows() {
+    let node = start_first_node(|_| {});
     let cluster = node.cluster();
     // The first write may share a batch with the bootstrap entries, which are never buffered.
     write(cluster, "first");
-    write(cluster, "private-1");
-    assert!(!is_stored(cluster, "private-1"));
-    write(cluster, "public");
-    assert!(is_stored(cluster, "private-1"), "flushed with a public row");
+    write(cluster, "second");
+    assert!(is_visible(cluster, "second"));
+    assert_eq!(cluster.rows().scan(Table::Call, &[], None, 9).len(), 2);
 
-    let reply = write(cluster, "private-2");
+    let head = *cluster.journal_head().borrow();
+    let view = cluster.journal().expect("readable");
+    assert!(view.get(Table::Call, b"second").is_some() && view.position().index >= head);
+    let (changed, _) = view.changes(head - 1, 9, |table| table == Table::Cdr);
+    assert!(changed[&Table::Cdr].contains(b"second".as_slice()) && changed.len() == 1);
+
+    let reply = write(cluster, "third");
     let copy = block_on(cluster.copy_rows()).expect("a copy");
-    assert_eq!(reply, format!("4@{}", copy.position().index));
-    assert!(is_stored(cluster, "private-2"), "flushed for a backup");
-    drop(copy);
-
-    for _ in 0..limits::BUFFERED_ENTRIES_MAX {
-        write(cluster, "private-3");
-    }
-    assert!(is_stored(cluster, "private-3"), "flushed at the buffer limit");
-
-    write(cluster, "private-4");
-    node.close();
-    node.open(|_| {});
-    assert!(is_stored(node.cluster(), "private-4"), "flushed at shutdown");
+    assert_eq!(reply, format!("3@{}", copy.position().index));
 }
 
 #[test]
 fn buffered_entries_are_applied_once_after_a_crash() {
     let mut node = start_first_node(|_| {});
-    for command in ["public", "private-1", "private-2"] {
+    for command in ["first", "second", "third"] {
         write(node.cluster(), command);
     }
-    assert!(!is_stored(node.cluster(), "private-1"));
     // A copy of a running node's files is what a crash would leave.
     let crash_image = tempfile::tempdir().expect("directory");
     let mut cp = Command::new("cp");
@@ -54,7 +45,7 @@ fn buffered_entries_are_applied_once_after_a_crash() {
     node.close();
     node.dir = crash_image;
     node.open(|_| {});
-    let reply = write(node.cluster(), "public");
+    let reply = write(node.cluster(), "fourth");
     assert!(reply.starts_with("4@"), "{reply}");
-    assert!(is_stored(node.cluster(), "private-1") && is_stored(node.cluster(), "private-2"));
+    assert!(is_visible(node.cluster(), "second") && is_visible(node.cluster(), "third"));
 }

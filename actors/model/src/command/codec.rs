@@ -36,8 +36,9 @@ pub fn decode_command(bytes: &[u8]) -> Option<Command> {
     crate::encoding::decode(bytes).ok()
 }
 
-/// The encoded tags of the commands by which a node reports on its own phones, calls and recordings.
-const PROPOSER_LOCAL_TAGS: [&[u8]; 5] = [
+/// The encoded tags of the commands by which a node reports on its own phones, calls and recordings, and of a tick.
+const PROPOSER_LOCAL_TAGS: [&[u8]; 6] = [
+    b"\xa4Tick",
     b"\x81\xabCallArrived",
     b"\x81\xacCallObserved",
     b"\x81\xa8Register",
@@ -45,8 +46,8 @@ const PROPOSER_LOCAL_TAGS: [&[u8]; 5] = [
     b"\x81\xafRecordingCopies",
 ];
 
-/// True for a command whose result usually matters only to the node that proposed it. If the command frees an agent for
-/// a caller on another node, that node learns of it a few milliseconds later.
+/// True for a command whose result usually matters only to the node that proposed it. If it changes a call of another node,
+/// that node learns of it once the leader has applied it.
 pub fn is_proposer_local(command: &[u8]) -> bool {
     PROPOSER_LOCAL_TAGS.iter().any(|tag| command.starts_with(tag))
 }

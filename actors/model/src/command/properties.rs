@@ -6,11 +6,11 @@ use crate::ports::FEATURE_LEVEL;
 use crate::site::{DialFormat, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
-    /// True if the command tolerates a few milliseconds of commit delay. Nothing waits for a leg's end or for partial
-    /// DTMF input, recorded audio is buffered in memory, and a registering phone allows half a second for the response.
+    /// True if the command tolerates a few milliseconds of commit delay. Nobody waits for a tick, a leg's end or
+    /// partial DTMF input, recorded audio is buffered in memory, and a registering phone allows half a second for the response.
     pub fn is_deferrable(&self) -> bool {
         match self {
-            Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
+            Self::Tick | Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
             Self::CallObserved { observations, .. } => observations.iter().all(|observation| {
                 matches!(observation, Observation::LegEnded { .. } | Observation::DigitsEntered { .. })
             }),

@@ -48,10 +48,6 @@ impl Machine for Counter {
         batch.iter().map(|proposal| self.apply_one(rows, meta, proposal)).collect()
     }
 
-    fn is_private(&self, table: Table) -> bool {
-        matches!(table, Table::Meta | Table::Reply | Table::Registration)
-    }
-
     fn restore(&mut self, rows: &dyn RowsRead) {
         let total = rows.get(Table::Meta, TOTAL).unwrap_or_default();
         self.total = String::from_utf8_lossy(&total).parse().unwrap_or(0);
@@ -76,9 +72,7 @@ impl Counter {
         }
         let text = String::from_utf8_lossy(&proposal.command).into_owned();
         let (key, value) = text.split_once('=').unwrap_or((&text, ""));
-        let tables: &[Table] =
-            if key.starts_with("private") { &[Table::Registration] } else { &[Table::Call, Table::Cdr] };
-        for &table in tables {
+        for table in [Table::Call, Table::Cdr] {
             if let Some(key) = text.strip_prefix("wipe ") {
                 rows.delete(table, key.as_bytes());
                 rows.wipe_later(table, key.as_bytes());

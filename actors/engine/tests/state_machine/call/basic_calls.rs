@@ -158,7 +158,8 @@ fn registration_call_and_recording_commands_are_proposer_local() {
         let is_report = matches!(
             decode_command(command),
             Some(
-                Command::Register(_)
+                Command::Tick
+                    | Command::Register(_)
                     | Command::CallArrived(_)
                     | Command::CallObserved { .. }
                     | Command::RecordingKeys { .. }
