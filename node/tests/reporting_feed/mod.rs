@@ -65,14 +65,18 @@ async fn send(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
 async fn bench_with_customers(count: usize) -> Bench {
     let bench = bench().await;
     send(&bench, "POST", "/v1/site", upload(SITE, &[], false)).await;
+    import_customers(&bench, count).await;
+    bench
+}
+
+async fn import_customers(bench: &Bench, count: usize) {
     for offset in (0..count).step_by(100) {
         let row = |id| json!({"line": id + 2, "id": format!("C{id:04}"), "name": "Ann", "tags": [], "fields": {}, "numbers": [format!("+861380013{id:04}")]});
         let rows: Vec<Value> = (offset..count).take(100).map(row).collect();
         let file =
             json!({"import": "file", "offset": offset, "last": offset + 100 >= count, "rows": rows, "rejects": []});
-        send(&bench, "POST", "/v1/customers/import", file).await;
+        send(bench, "POST", "/v1/customers/import", file).await;
     }
-    bench
 }
 
 fn restart_analytics(bench: &Bench) -> Arc<Analytics> {
@@ -104,6 +108,9 @@ async fn incremental_feed_equals_fresh_backfill() {
             match rng.random_range(0..16) {
                 0 => analytics = restart_analytics(&bench),
                 1..4 => drop(analytics.catch_up(Duration::ZERO).expect("feed caught up")),
+                4..8 => {
+                    drop(analytics.catch_up_for_query("SELECT * FROM calls", Duration::ZERO).expect("feed caught up"))
+                }
                 _ => {}
             }
         }
@@ -125,6 +132,24 @@ async fn backfill_resumes_with_changes_on_both_sides_of_cursor() {
     let second = analytics.catch_up(Duration::ZERO).expect("feed caught up");
     assert!(second.rows > first.rows, "{first:?}, then {second:?}");
     assert_matches_backfill(&bench.context, &analytics, "resumed");
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_readers_of_imported_rows_wait_for_them() {
+    let bench = bench_with_customers(0).await;
+    let analytics = restart_analytics(&bench);
+    assert_matches_backfill(&bench.context, &analytics, "empty");
+    import_customers(&bench, 300).await;
+    send(&bench, "POST", "/v1/site", upload(&format!("{SITE}[[queue]]\nname = 'later'\n"), &[], false)).await;
+    let count = |sql: &str| {
+        assert!(analytics.catch_up_for_query(sql, DEADLINE).expect("feed caught up").is_complete(), "{sql}");
+        analytics.read().expect("readable").query_row(sql, (), |row| row.get::<_, u32>(0)).expect("a count")
+    };
+    assert_eq!(count("SELECT count(*) FROM queues WHERE queue = 'later'"), 1);
+    assert!(!analytics.progress().is_current, "the customers are still to come");
+    assert_eq!(count("SELECT count(*) FROM \"Customers\""), 300);
+    assert_matches_backfill(&bench.context, &analytics, "imported");
     bench.context.stop.cancel();
 }
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 pub use self::peer::PeerRequest;
-use crate::feed::{Progress, ReportingDbError, limits};
+use crate::feed::{self, Coverage, Progress, ReportingDbError, limits};
 use crate::postgres::PostgresReplica;
 use crate::sqlite::SqliteReplica;
 
@@ -60,7 +60,20 @@ impl Analytics {
     /// # Errors
     /// The feed failed. A timeout is reported in the progress instead.
     pub fn catch_up(&self, timeout: Duration) -> Result<Progress, ReportingDbError> {
-        let result = self.sqlite.catch_up(timeout);
+        self.catch_up_with(timeout, Coverage::All)
+    }
+
+    /// Like [`Self::catch_up`], but does not wait for the rows of an import unless the query `sql` may read them.
+    pub fn catch_up_for_query(&self, sql: &str, timeout: Duration) -> Result<Progress, ReportingDbError> {
+        if feed::may_read_bulk_rows(sql) {
+            return self.catch_up(timeout);
+        }
+        let progress = self.catch_up_with(timeout, Coverage::WithoutBulk)?;
+        Ok(Progress { is_current: progress.is_current_without_bulk, ..progress })
+    }
+
+    fn catch_up_with(&self, timeout: Duration, coverage: Coverage) -> Result<Progress, ReportingDbError> {
+        let result = self.sqlite.catch_up(timeout, coverage);
         if !result.as_ref().is_ok_and(Progress::is_complete) {
             self.wake.notify_one();
         }
@@ -87,11 +100,11 @@ impl Analytics {
     }
 
     /// Catches up, and begins a read transaction. `None` if the file is incomplete or fails. Blocks.
-    pub(crate) fn snapshot(&self, timeout: Duration) -> Option<Connection> {
+    pub(crate) fn snapshot(&self, timeout: Duration, coverage: Coverage) -> Option<Connection> {
         let head = *self.cluster.journal_head().borrow();
-        self.catch_up(timeout).ok().filter(Progress::is_complete)?;
+        self.catch_up_with(timeout, coverage).ok().filter(|progress| progress.covers(coverage))?;
         let (db, checkpoint) = self.sqlite.read().map_err(|error| self.report_error(&error)).ok()?;
-        checkpoint.progress(head).is_complete().then_some(db)
+        checkpoint.progress(head).covers(coverage).then_some(db)
     }
 
     /// Logs a failed read, and rebuilds the file if it is corrupt. Blocks.

@@ -37,8 +37,8 @@ impl Health {
     pub fn alarm(&self, name: &str) -> Option<String> {
         let lag = self.lag();
         let failure = self.failure().filter(|_| self.error.is_none() || lag > limits::LAG_MAX);
-        failure
-            .or_else(|| (lag > limits::LAG_ALARM).then(|| format!("{name} is {} minutes behind", lag.as_secs() / 60)))
+        let is_stuck = lag > limits::LAG_ALARM && !self.is_indexing_import();
+        failure.or_else(|| is_stuck.then(|| format!("{name} is {} minutes behind", lag.as_secs() / 60)))
     }
 
     pub fn view(&self, node: String, database: &str) -> ReportingCopy {
@@ -46,7 +46,7 @@ impl Health {
         let (state, detail) = if let Some(failure) = self.failure() {
             ("failed", Some(failure))
         } else if self.lag() > limits::LAG_MAX && *percent == 100 {
-            ("behind", None)
+            ("behind", self.is_indexing_import().then(|| "calls are current; imported rows follow".to_owned()))
         } else if let Some(writer) = &self.other_writer {
             ("standby", Some(format!("{writer} is the writer")))
         } else if *percent < 100 {
@@ -63,6 +63,10 @@ impl Health {
             bytes: self.bytes,
             detail,
         }
+    }
+
+    fn is_indexing_import(&self) -> bool {
+        self.progress.is_current_without_bulk && !self.progress.is_current
     }
 
     fn lag(&self) -> Duration {

@@ -39,7 +39,7 @@ pub struct RowsInProgress {
 impl Analytics {
     /// The rows that were in progress at an instant, without any access filtering. Blocks.
     pub fn in_progress_at(&self, at: TimeMs) -> Result<RowsInProgress, ReportingDbError> {
-        let snapshot = self.snapshot(CATCH_UP);
+        let snapshot = self.snapshot(CATCH_UP, crate::feed::Coverage::WithoutBulk);
         let is_complete = snapshot.is_some();
         let db = snapshot.map_or_else(|| self.read(), Ok)?;
         let found = find_all(&db, at, is_complete).map_err(ReportingDbError::from);

@@ -10,7 +10,9 @@ use strowger_model::encoding::decode;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
 
-use super::{Change, Checkpoint, Projected, ReportingDbError, Selection, Sink, SourceKey, limits, sources};
+use super::{
+    BULK_TABLES, Change, Checkpoint, Coverage, Projected, ReportingDbError, Selection, Sink, SourceKey, limits, sources,
+};
 use crate::tables::{self, Projector};
 
 /// Applies one batch of changes from `view`, which must be able to resume from `checkpoint`. Returns false if only the
@@ -21,15 +23,16 @@ pub(crate) fn advance(
     view: &JournalView<'_>,
     site: Option<&Site>,
     may_backfill: bool,
+    coverage: Coverage,
 ) -> Result<bool, ReportingDbError> {
-    let (changed, cursor) = view.changes(checkpoint.cursor, limits::BATCH_ROWS);
-    (checkpoint.cursor, checkpoint.seen) = (cursor, view.position());
+    let changed = next_changes(checkpoint, view, coverage);
+    checkpoint.seen = view.position();
     let mut has_written = !changed.is_empty();
     if let Some(site) = site {
         let mut batch = Batch::new(sink, checkpoint, view, site);
         has_written |= !batch.checkpoint.scans.is_empty();
         batch.apply(changed)?;
-        if may_backfill && cursor == view.position().index {
+        if may_backfill && batch.checkpoint.ahead == view.position().index {
             batch.backfill()?;
         }
     }
@@ -38,6 +41,23 @@ pub(crate) fn advance(
     }
     view.check()?;
     Ok(has_written)
+}
+
+/// Reads the next changes, and moves the cursors past them.
+fn next_changes(checkpoint: &mut Checkpoint, view: &JournalView<'_>, coverage: Coverage) -> ChangedKeys {
+    let is_split = coverage == Coverage::WithoutBulk || checkpoint.cursor < checkpoint.ahead;
+    let is_late = |table| is_split && BULK_TABLES.contains(&table);
+    let from = checkpoint.cursor.max(checkpoint.ahead);
+    let (mut changed, ahead) = view.changes(from, limits::BATCH_ROWS, |table| !is_late(table));
+    checkpoint.ahead = ahead;
+    if !is_split {
+        checkpoint.cursor = ahead;
+    } else if coverage == Coverage::All {
+        let (late, cursor) = view.changes(checkpoint.cursor, limits::BULK_BATCH_ROWS, is_late);
+        changed.extend(late);
+        checkpoint.cursor = cursor.min(ahead);
+    }
+    changed
 }
 
 pub(crate) struct Batch<'a> {

@@ -6,12 +6,15 @@ use serde::{Deserialize, Serialize};
 use strowger_cluster::journal::{JournalView, Position};
 use strowger_model::ports::Table;
 
-use super::{ReportingDbError, SourceKey};
+use super::{Coverage, ReportingDbError, SourceKey};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
     /// All changes up to this log index are applied.
     pub cursor: u64,
+    /// Outside the bulk tables, changes are applied up to this index too.
+    #[serde(default)]
+    pub ahead: u64,
     /// The newest log entry that any row may reflect. It can be ahead of `cursor`, because changed rows are read at
     /// their latest value.
     pub seen: Position,
@@ -32,8 +35,12 @@ pub(crate) struct Checkpoint {
 pub struct Progress {
     /// All changes up to this log index are applied.
     pub index: u64,
+    /// Apart from the rows of imports, changes are applied up to this log index.
+    pub index_without_bulk: u64,
     /// All of this node's changes were applied at the time of the request.
     pub is_current: bool,
+    /// The same, apart from the rows of imports.
+    pub is_current_without_bulk: bool,
     /// The source tables that are still backfilling.
     pub pending: Vec<&'static str>,
     /// The estimated progress of the backfill.
@@ -66,16 +73,23 @@ impl Checkpoint {
         let tables = self.scans.keys().copied().filter_map(Table::from_number);
         Progress {
             index: self.cursor,
-            is_current: self.cursor >= target,
+            index_without_bulk: self.cursor.max(self.ahead),
             pending: tables.map(Table::name).collect(),
             percent: if self.scans.is_empty() { 100 } else { self.percent },
             rows: self.scanned,
             skipped: self.unreadable.len(),
+            ..Progress::default()
         }
+        .towards(target)
     }
 }
 
 impl Progress {
+    /// The same progress, judged against the log index `target`.
+    pub(crate) fn towards(self, target: u64) -> Self {
+        Self { is_current: self.index >= target, is_current_without_bulk: self.index_without_bulk >= target, ..self }
+    }
+
     /// True if the replica has the full history.
     pub fn is_complete(&self) -> bool {
         self.require_complete().is_ok()
@@ -91,6 +105,18 @@ impl Progress {
             Err(ReportingDbError::Unreadable(self.skipped))
         } else {
             Ok(())
+        }
+    }
+
+    /// Whether a reader gets complete results.
+    pub(crate) fn covers(&self, coverage: Coverage) -> bool {
+        !self.has_work_for(coverage) && self.skipped == 0
+    }
+
+    pub(crate) fn has_work_for(&self, coverage: Coverage) -> bool {
+        match coverage {
+            Coverage::All => self.has_work(),
+            Coverage::WithoutBulk => !self.is_current_without_bulk || !self.pending.is_empty(),
         }
     }
 

@@ -14,6 +14,9 @@ pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// Source rows per transaction. New changes and readers wait for at most one such batch.
 pub const BATCH_ROWS: usize = 1_000;
 
+/// Deferred rows of an import per transaction. More rows share the index pages that each transaction rewrites.
+pub const BULK_BATCH_ROWS: usize = 4_000;
+
 /// A backfill ends its transaction early after this long, so that an overloaded node still applies new changes
 /// promptly.
 pub const BATCH_TIME: Duration = Duration::from_millis(500);
@@ -65,5 +68,5 @@ pub const DDL_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// Above this lag, a replica is reported as behind, and raises an alarm if it is failing.
 pub const LAG_MAX: Duration = Duration::from_secs(10);
 
-/// Above this lag, the alarm is raised even without an error. It is high enough to tolerate the lag of a bulk import.
+/// Above this lag, the alarm is raised even without an error. The deferred rows of an import do not count.
 pub const LAG_ALARM: Duration = Duration::from_secs(120);

@@ -14,6 +14,9 @@
 //! - If the projections or their site settings have changed, the replica is backfilled in place.
 //! - It lists up to 100 rows that failed to decode, and then counts as incomplete.
 //!
+//! During an import, SQLite takes the changes of [`BULK_TABLES`] later than all others, so that the import gets the CPU
+//! and calls stay searchable.
+//!
 //! A rebuild deletes the SQLite file, but backfills PostgreSQL in place.
 
 mod batch;
@@ -34,6 +37,24 @@ pub(crate) use self::checkpoint::Checkpoint;
 pub use self::checkpoint::Progress;
 pub use self::error::ReportingDbError;
 use crate::tables::{self, TableDecl, Value};
+
+/// The tables that imports fill.
+pub(crate) const BULK_TABLES: [Table; 5] =
+    [Table::Customer, Table::Record, Table::Task, Table::CustomerImport, Table::LeadJournal];
+
+/// Whether a query names a table that changes of [`BULK_TABLES`] affect, directly or through a dependency.
+pub(crate) fn may_read_bulk_rows(sql: &str) -> bool {
+    let sql = sql.to_lowercase();
+    let fed = BULK_TABLES.into_iter().flat_map(tables::fed_by);
+    fed.chain(tables::CUSTOMER_DEPENDENTS).any(|table| sql.contains(table.name))
+}
+
+/// The changes that a batch applies, or that a reader needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    All,
+    WithoutBulk,
+}
 
 /// The value of the column `_source`: the number of a source table, then a key.
 pub(crate) type SourceKey = Vec<u8>;

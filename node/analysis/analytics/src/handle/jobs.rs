@@ -61,10 +61,10 @@ impl Analytics {
         }
     }
 
-    /// Feeds batches until none is left. False after an error.
+    /// Feeds batches until none is left. False if some are left for later, or after an error.
     async fn drain_sqlite(self: &Arc<Self>, runtime: &Handle, alarms: &NodeAlarms) -> bool {
         loop {
-            let started = Instant::now();
+            let (started, cursor) = (Instant::now(), self.progress().index);
             let this = Arc::clone(self);
             let result = join(runtime.spawn(async move { this.sqlite.step() })).await;
             let alarm = self.sqlite.health.lock().alarm("the reporting database");
@@ -73,14 +73,20 @@ impl Analytics {
                 alarm.filter(|_| !matches!(result, Err(ReportingDbError::LowDisk | ReportingDbError::Store(_))));
             set_alarm(alarms, code::REPORTING_FAILED, alarm, "check `strowger reporting status`");
             match result {
-                Ok(progress) if !progress.is_current => {}
+                Ok(progress) if !progress.is_current_without_bulk => {}
+                Ok(progress) if !progress.is_current && self.cluster.is_bulk_writing() => {
+                    // A cursor that moves during an import is racing the journal's limit.
+                    if progress.index == cursor {
+                        return false;
+                    }
+                }
                 Ok(progress) if progress.has_work() => self.yield_to_calls(started).await,
                 result => return result.is_ok(),
             }
         }
     }
 
-    /// Throttles a backfill to a third of a CPU core while calls are in progress.
+    /// Throttles a backfill, or the rows of an import, to a third of a CPU core while calls are in progress.
     async fn yield_to_calls(&self, started: Instant) {
         let has_calls = !self.state.read().calls.is_empty();
         if has_calls {

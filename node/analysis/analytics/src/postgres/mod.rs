@@ -151,7 +151,7 @@ impl PostgresReplica {
             }
         };
         let site = feed::current_site(&self.state);
-        feed::advance(session, &mut checkpoint, &view, site.as_deref(), true)?;
+        feed::advance(session, &mut checkpoint, &view, site.as_deref(), true, feed::Coverage::All)?;
         let progress = checkpoint.progress(index);
         control.writer = self.node();
         session.query(

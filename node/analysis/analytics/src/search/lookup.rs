@@ -12,6 +12,8 @@ use strowger_model::ports::Table;
 use super::store::{self, Collection};
 use super::terms::{Field, Query};
 use crate::Analytics;
+use crate::feed::Coverage::{All, WithoutBulk};
+use crate::feed::{BULK_TABLES, Coverage};
 
 /// How long a search waits for the latest writes to be indexed.
 const CATCH_UP: Duration = Duration::from_secs(2);
@@ -24,6 +26,8 @@ const CATCH_UP_BACKFILL: Duration = Duration::from_millis(100);
 pub struct SearchIndex<'a> {
     analytics: Option<&'a Analytics>,
     snapshot: OnceCell<Option<Rc<Connection>>>,
+    /// For lookups that need not wait until an import is indexed.
+    snapshot_without_bulk: OnceCell<Option<Rc<Connection>>>,
     has_failed: Cell<bool>,
 }
 
@@ -37,9 +41,9 @@ impl<'a> SearchIndex<'a> {
         Self { snapshot: OnceCell::from(Some(db)), ..Self::default() }
     }
 
-    /// True if it is complete and no lookup has failed.
+    /// True if it is complete, apart from the rows of a recent import, and no lookup has failed.
     pub fn is_available(&self) -> bool {
-        self.read(|_| Ok(())).is_some()
+        self.read(WithoutBulk, |_| Ok(())).is_some()
     }
 
     /// The first candidates in a range of ids.
@@ -54,7 +58,9 @@ impl<'a> SearchIndex<'a> {
         match query {
             Query::Everything => None,
             Query::Nothing => Some(Vec::new()),
-            Query::Match(expression) => self.read(|db| collection.ids(db, expression, range, newest_first, limit)),
+            Query::Match(expression) => {
+                self.read(WithoutBulk, |db| collection.ids(db, expression, range, newest_first, limit))
+            }
         }
     }
 
@@ -67,20 +73,22 @@ impl<'a> SearchIndex<'a> {
             let ids = self.ids(Collection::Calls, query, 0..u64::MAX, false, probe_limit)?;
             ids.iter().map(|id| id.to_be_bytes().to_vec()).collect()
         } else {
-            self.read(|db| store::keys(db, table, query, probe_limit))?
+            self.read(if BULK_TABLES.contains(&table) { All } else { WithoutBulk }, |db| {
+                store::keys(db, table, query, probe_limit)
+            })?
         };
         (keys.len() <= limit).then_some(keys)
     }
 
     /// The keys of the newest candidates in the customers' contact history. `before` is a time followed by an id.
     pub fn contacts(&self, query: &Query, before: u128, limit: u16) -> Option<Vec<Vec<u8>>> {
-        self.read(|db| store::contacts(db, query, before, limit))
+        self.read(WithoutBulk, |db| store::contacts(db, query, before, limit))
     }
 
     /// The indexed queue, agent, outcome or disposition names that `is_selected` accepts, including names since removed
     /// from the site.
     pub fn names(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Option<Vec<String>> {
-        let mut names = self.read(|db| store::names(db, field))?;
+        let mut names = self.read(WithoutBulk, |db| store::names(db, field))?;
         names.retain(|name| is_selected(name));
         Some(names)
     }
@@ -90,8 +98,10 @@ impl<'a> SearchIndex<'a> {
         self.names(field, is_selected).map_or(Query::Everything, |names| Query::one_of(field, names))
     }
 
-    fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Option<T> {
-        let db = self.snapshot.get_or_init(|| self.open()).as_ref().filter(|_| !self.has_failed.get())?;
+    fn read<T>(&self, coverage: Coverage, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Option<T> {
+        let has_all = self.snapshot.get().is_some_and(Option::is_some);
+        let snapshot = if coverage == All || has_all { &self.snapshot } else { &self.snapshot_without_bulk };
+        let db = snapshot.get_or_init(|| self.open(coverage)).as_ref().filter(|_| !self.has_failed.get())?;
         read(db)
             .map_err(|error| {
                 self.has_failed.set(true);
@@ -102,9 +112,9 @@ impl<'a> SearchIndex<'a> {
             .ok()
     }
 
-    fn open(&self) -> Option<Rc<Connection>> {
+    fn open(&self, coverage: Coverage) -> Option<Rc<Connection>> {
         let analytics = self.analytics?;
         let timeout = if analytics.progress().pending.is_empty() { CATCH_UP } else { CATCH_UP_BACKFILL };
-        analytics.snapshot(timeout).map(Rc::new)
+        analytics.snapshot(timeout, coverage).map(Rc::new)
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use strowger_platform::disk::DiskSpace;
 
 use super::{SqliteReplica, has_disk_space, truncate_wal};
-use crate::feed::{ReportingDbError, limits};
+use crate::feed::{Coverage, ReportingDbError, limits};
 use crate::search;
 
 impl SqliteReplica {
@@ -40,7 +40,7 @@ impl SqliteReplica {
     /// Rewrites the database file, because `secure_delete` misses the stale cells that page splits leave behind. The
     /// copy includes the feed's checkpoint, so changes made during the rewrite are replayed afterwards.
     fn vacuum(&self) -> Result<(), ReportingDbError> {
-        if !self.catch_up(limits::PURGE_WAIT)?.is_current {
+        if !self.catch_up(limits::PURGE_WAIT, Coverage::All)?.is_current {
             return Err(ReportingDbError::Behind);
         }
         self.purge_index()?;
@@ -62,7 +62,7 @@ impl SqliteReplica {
         // Switching to WAL mode needs exclusive access.
         drop(self.files.open()?);
         drop(replacing);
-        self.step_locked(&mut slot).map(drop)
+        self.step_locked(&mut slot, Coverage::All).map(drop)
     }
 
     fn purge_index(&self) -> Result<(), ReportingDbError> {

@@ -24,7 +24,7 @@ use strowger_state::SharedState;
 
 use self::files::{FileFingerprint, Files};
 use self::sink::SqliteSink;
-use crate::feed::{self, Batch, Checkpoint, Progress, ReportingDbError, limits};
+use crate::feed::{self, Batch, Checkpoint, Coverage, Progress, ReportingDbError, limits};
 use crate::health::Health;
 
 /// Builds a complete in-memory replica of `rows`.
@@ -79,24 +79,27 @@ impl SqliteReplica {
         &self.files.database
     }
 
-    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, ReportingDbError> {
+    pub fn catch_up(&self, timeout: Duration, coverage: Coverage) -> Result<Progress, ReportingDbError> {
         let deadline = Instant::now() + timeout;
         let target = self.cluster.journal()?.position().index;
         loop {
-            let mut progress = match self.writer.try_lock_until(deadline) {
-                Some(mut writer) => self.step_locked(&mut writer)?,
+            let progress = match self.writer.try_lock_until(deadline) {
+                Some(mut writer) => self.step_locked(&mut writer, coverage)?,
                 None => self.health.lock().progress.clone(),
             };
-            progress.is_current = progress.index >= target;
-            if !progress.has_work() || Instant::now() >= deadline {
+            let progress = progress.towards(target);
+            if !progress.has_work_for(coverage) || Instant::now() >= deadline {
                 return Ok(progress);
             }
         }
     }
 
-    /// Feeds one batch.
+    /// Feeds one batch. The rows of a running import are left for later, unless the journal is about to discard them.
     pub fn step(&self) -> Result<Progress, ReportingDbError> {
-        self.step_locked(&mut self.writer.lock())
+        let cursor = self.health.lock().progress.index;
+        let defers =
+            self.cluster.is_bulk_writing() && self.cluster.journal().is_ok_and(|view| !view.expires_next(cursor));
+        self.step_locked(&mut self.writer.lock(), if defers { Coverage::WithoutBulk } else { Coverage::All })
     }
 
     /// Begins a read transaction.
@@ -112,10 +115,12 @@ impl SqliteReplica {
         self.discard(&mut self.writer.lock(), reason)
     }
 
-    fn step_locked(&self, slot: &mut Option<Writer>) -> Result<Progress, ReportingDbError> {
+    fn step_locked(&self, slot: &mut Option<Writer>, coverage: Coverage) -> Result<Progress, ReportingDbError> {
         let started = Instant::now();
-        let result = match self.feed(slot) {
-            Err(error) if error.is_corruption() => self.discard(slot, "it is corrupt").and_then(|()| self.feed(slot)),
+        let result = match self.feed(slot, coverage) {
+            Err(error) if error.is_corruption() => {
+                self.discard(slot, "it is corrupt").and_then(|()| self.feed(slot, coverage))
+            }
             result => result,
         };
         if let Some(writer) = slot {
@@ -128,7 +133,7 @@ impl SqliteReplica {
         result
     }
 
-    fn feed(&self, slot: &mut Option<Writer>) -> Result<Progress, ReportingDbError> {
+    fn feed(&self, slot: &mut Option<Writer>, coverage: Coverage) -> Result<Progress, ReportingDbError> {
         self.discard_if_modified(slot)?;
         let space = DiskSpace::measure(self.cluster.data_dir())?;
         if is_full(space) && self.files.bytes() >= limits::EVICT_BYTES_MIN {
@@ -155,7 +160,14 @@ impl SqliteReplica {
         let (site, mut checkpoint) = (feed::current_site(&self.state), writer.checkpoint.clone());
         let may_backfill = wal_bytes <= limits::WAL_BACKFILL_BYTES;
         let transaction = writer.db.transaction()?;
-        if feed::advance(&mut SqliteSink(&transaction), &mut checkpoint, &view, site.as_deref(), may_backfill)? {
+        if feed::advance(
+            &mut SqliteSink(&transaction),
+            &mut checkpoint,
+            &view,
+            site.as_deref(),
+            may_backfill,
+            coverage,
+        )? {
             sink::save(&transaction, &checkpoint)?;
         }
         transaction.commit()?;

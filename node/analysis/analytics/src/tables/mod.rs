@@ -26,7 +26,9 @@ use strowger_model::ports::Table;
 
 pub use self::crm::callback_number;
 pub use self::declaration::{Column, Index, Scope, Sensitivity, TableDecl, Type};
-pub use self::projector::{Dependency, Projector, Row, SOURCES, UnreadableRow, dependents, is_projected};
+pub use self::projector::{
+    CUSTOMER_DEPENDENTS, Dependency, Projector, Row, SOURCES, UnreadableRow, dependents, is_projected,
+};
 pub use self::value::{Value, format_time};
 
 /// Every table, in the order of the reference page.

@@ -52,6 +52,9 @@ pub const SOURCES: &[Table] = &[
     Table::AgentSpan,
 ];
 
+/// The tables of other sources whose rows include values of their customer.
+pub const CUSTOMER_DEPENDENTS: [&TableDecl; 2] = [&crm::CASES, &crm::ON_SITE_VISITS];
+
 /// Projects rows under one site's settings.
 #[derive(Clone, Debug)]
 pub struct Projector {
@@ -164,7 +167,7 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
         // followed by the customer ID.
         Table::Customer => (
             key.splitn(2, |byte| *byte == 0).nth(1).map(|id| String::from_utf8_lossy(id).into_owned()),
-            vec![(&crm::CASES, "customer_id"), (&crm::ON_SITE_VISITS, "customer_id")],
+            CUSTOMER_DEPENDENTS.map(|table| (table, "customer_id")).to_vec(),
         ),
         // The key holds the inverted ID, so that reviews sort newest first.
         Table::Review => (

@@ -101,7 +101,7 @@ impl NodeContext {
         let running = task::spawn_blocking(move || -> Result<QueryResult, ApiError> {
             let _slot = slot;
             let wait = if analytics.progress().pending.is_empty() { limits::CATCH_UP } else { limits::BACKFILL_WAIT };
-            let progress = analytics.catch_up(wait).map_err(OperatorError::from)?;
+            let progress = analytics.catch_up_for_query(&job.sql, wait).map_err(OperatorError::from)?;
             if kind != QueryKind::AdHocIncomplete {
                 progress.require_complete().map_err(OperatorError::from)?;
             }
