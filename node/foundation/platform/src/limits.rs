@@ -250,7 +250,7 @@ pub const MESSAGE_QUEUE_CAPACITY: usize = 4_096;
 pub const FIELDS_MAX: usize = strowger_model::limits::CUSTOMER_FIELDS;
 
 /// Rows per import command. A call that arrives meanwhile waits until they are applied.
-pub const IMPORT_COMMAND_ROWS: usize = 200;
+pub const IMPORT_COMMAND_ROWS: usize = 100;
 
 /// Rows per import command while there are no calls.
 pub const IMPORT_IDLE_ROWS: usize = 400;

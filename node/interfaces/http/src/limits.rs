@@ -72,8 +72,11 @@ pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
 /// Interval between TCP keepalive probes.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Up to this many calls and agents, all invariants are checked; beyond it, only the counters.
+/// Up to this many calls, agents and open conversations, all invariants are checked; beyond it, only the counters.
 pub const FULL_CHECK_ROWS_MAX: usize = 2_000;
+
+/// The pause after a full check grows by a second for each this many of them.
+pub const CHECKED_ROWS_PER_SECOND: usize = 50;
 
 /// Maximum invariant violations reported.
 pub const VIOLATIONS_REPORTED_MAX: usize = 16;

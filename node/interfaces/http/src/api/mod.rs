@@ -108,18 +108,22 @@ pub async fn serve(
     Ok(task::spawn(server))
 }
 
-/// Checks the invariants of the committed state after a change, at most once per second. When there are many calls and
-/// agents, only the statistics counters are checked, so that `apply` is never blocked for long.
+/// Checks the invariants of the committed state after a change, at most once per second. `apply` waits meanwhile, so a
+/// larger state is checked less often, and a very large one only has its statistics counters checked.
 async fn watch_invariants(context: Arc<NodeContext>) {
     let mut interval = ticker::aligned_interval(limits::CHECK_INTERVAL);
-    let mut checked_index = 0;
+    let (mut checked_index, mut skipped_ticks) = (0, 0);
     loop {
-        interval.tick().await;
+        for _ in 0..=std::mem::take(&mut skipped_ticks) {
+            interval.tick().await;
+        }
         context.until(|state| state.meta.index != checked_index).await;
         let mut violations = {
             let state = context.state.read();
             checked_index = state.meta.index;
-            if state.calls.len() + state.agents.len() <= limits::FULL_CHECK_ROWS_MAX {
+            let rows = state.calls.len() + state.agents.len() + state.conversations.len();
+            if rows <= limits::FULL_CHECK_ROWS_MAX {
+                skipped_ticks = rows / limits::CHECKED_ROWS_PER_SECOND;
                 state.check_invariants()
             } else {
                 state.check_stats()

@@ -257,13 +257,15 @@ pub(crate) fn prepare(context: &Arc<NodeContext>, upload: api::CustomerUpload) -
 /// # Errors
 /// Fails if it would create a customer with neither name nor number, or the merged profile is invalid.
 fn is_unchanged(file: FileColumns<'_>, existing: Option<&Customer>, row: &Profile) -> Result<bool, String> {
-    if existing.is_none() && row.name.is_empty() && row.numbers.is_empty() {
-        let what = "a new customer needs a name or a number; assign columns with --map";
-        return Err(what.to_owned());
-    }
-    let (merged, hashes) = file.merge_customer(existing, row.clone());
+    let Some(existing) = existing else {
+        if row.name.is_empty() && row.numbers.is_empty() {
+            return Err("a new customer needs a name or a number; assign columns with --map".to_owned());
+        }
+        return row.check().map(|()| false);
+    };
+    let (merged, hashes) = file.merge_customer(Some(existing), row.clone());
     merged.check()?;
-    Ok(existing.is_some_and(|existing| existing.profile == merged && existing.source_hashes == hashes))
+    Ok(existing.profile == merged && existing.source_hashes == hashes)
 }
 
 pub async fn imports(Unscoped(context): Unscoped) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {
