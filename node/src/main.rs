@@ -25,6 +25,12 @@ use tikv_jemallocator::Jemalloc;
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
+/// jemalloc's options; `MALLOC_CONF` overrides them. By default it has four arenas per CPU, and each thread caches
+/// blocks of up to 32 KB. Most of our threads are idle most of the time, so that memory would not be reused.
+#[expect(unsafe_code, reason = "jemalloc reads this weak symbol as a `const char *`")]
+#[unsafe(export_name = "malloc_conf")]
+static ALLOCATOR_OPTIONS: &[u8; 26] = b"narenas:2,tcache_max:4096\0";
+
 const EXAMPLES: &str = "strowgerd demo --dir /tmp/demo\nstrowgerd init --address 192.0.2.11";
 
 const EXIT_STATUS: &str =
