@@ -91,7 +91,7 @@ pub fn measure(text: &mut String) {
     let ratio = ratio(ours.usage.cpu_ms, peer.usage.cpu_ms, peer.load());
     record(BenchMetric::CentreComparedCalls, ours.calls);
     record(BenchMetric::CentreCpuRatio, ratio);
-    check_target("contact centre CPU, ratio to Asterisk", ratio, 0.3);
+    check_target("contact centre CPU, ratio to Asterisk", ratio, 0.25);
     let _ = writeln!(
         text,
         "{}\nWith {} agents, Strowger uses {ratio:.2} of Asterisk's CPU.\n",

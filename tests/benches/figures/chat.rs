@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde_json::json;
 use strowger_tests::api::Api;
-use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect, scale_factor};
+use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect, scale_factor, setting};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
@@ -77,8 +77,9 @@ pub fn measure(text: &mut String) {
         let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
         let _stop = StopGuard(is_running);
         let loaded = rounds();
-        let on_screen =
-            chromium.map(|chromium| screen_latencies(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
+        let on_screen = chromium
+            .filter(|_| setting("WORK").is_none_or(|work| work != "calls"))
+            .map(|chromium| screen_latencies(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
         let fetched: Vec<f64> = desktops.into_iter().flat_map(|desktop| desktop.join().expect("no panic")).collect();
         (loaded, on_screen, fetched)

@@ -3,6 +3,7 @@
 //! Machine speed drifts, so the servers take turns on each workload, for `PAIRS` rounds. The environment variable
 //! `WORK` selects from [`WORKLOADS`], `SERVERS` selects the servers, and `SCALE` scales the duration.
 
+mod queue;
 pub mod server;
 mod table;
 
@@ -15,12 +16,13 @@ use strowger_tests::bench::{baseline, numeric_setting};
 use strowger_tests::binaries;
 use strowger_tests::call_load::setup_latency::{self, Setup};
 use strowger_tests::call_load::{CallLoad, Options, Pair};
+use strowger_tests::phone::Login;
 use strowger_tests::sipp::{Running, Sipp};
 
 use self::server::{Server, Subject, Usage};
 use self::table::{Column, title};
-use crate::workload::{includes, login, scaled, scaled_seconds, selected};
-use crate::{REGISTRATIONS, assert_successful, extension, sipp_credentials};
+use crate::workload::{customer, includes, login, scaled, scaled_seconds, selected};
+use crate::{CALL_RATE, REGISTRATIONS, assert_successful, extension, sipp_credentials};
 
 const ROUNDS: usize = 3;
 /// Registrations or calls in flight at saturation.
@@ -45,13 +47,16 @@ enum Workload {
     Saturation,
     /// Calls per second.
     Steady(u32),
+    /// Queued calls at [`CALL_RATE`]. Kamailio has no queues.
+    Queue,
     Relay,
 }
 
-const WORKLOADS: [(&str, Workload); 6] = [
+const WORKLOADS: [(&str, Workload); 7] = [
     ("register", Workload::Register),
     ("saturation", Workload::Saturation),
     ("50", Workload::Steady(50)),
+    ("queue", Workload::Queue),
     ("10", Workload::Steady(10)),
     ("2", Workload::Steady(2)),
     ("relay", Workload::Relay),
@@ -87,6 +92,8 @@ pub fn measure(text: &mut String) {
                 let cost = match workload {
                     Workload::Register | Workload::Saturation => measure_saturation(&column.subject, workload, &label),
                     Workload::Steady(rate) => measure_steady_load(&column.subject.start(), rate, &label),
+                    Workload::Queue if matches!(column.subject, Subject::Kamailio(_)) => continue,
+                    Workload::Queue => measure_queue(&column.subject, &label),
                     Workload::Relay => measure_relay(&column.subject.start(), &label),
                 };
                 column.runs.push((workload, cost));
@@ -126,7 +133,17 @@ fn measure_saturation(subject: &Subject, workload: Workload, label: &str) -> Cos
 fn measure_steady_load(server: &Server, rate: u32, label: &str) -> Cost {
     let pairs = pairs(server, 0, EXTENSIONS / 2);
     CallLoad::start(Options::default()).register(&pairs);
-    let mut pairs = pairs.into_iter().cycle();
+    measure_calls(server, pairs.into_iter().cycle(), rate, label)
+}
+
+fn measure_queue(subject: &Subject, label: &str) -> Cost {
+    let server = queue::start(subject);
+    let pair =
+        |n| Pair { server: server.balanced_address(n), caller: customer(n), callee: Login::new(queue::NUMBER, "") };
+    measure_calls(&server, (0..).map(pair), CALL_RATE, label)
+}
+
+fn measure_calls(server: &Server, mut pairs: impl Iterator<Item = Pair>, rate: u32, label: &str) -> Cost {
     let mut calls = |seconds| -> Vec<Pair> { pairs.by_ref().take((scaled(seconds) * rate) as usize).collect() };
     setup_latency::run(&calls(WARM_UP_S), rate, STEADY_TALK_TIME);
     let (calls, before) = (calls(STEADY_S), server.start_measurement(label));

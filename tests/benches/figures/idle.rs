@@ -47,7 +47,7 @@ pub fn measure(text: &mut String) {
             }
         });
         if let [current, old] = &columns[..] {
-            check_target("idle CPU, ratio to the baseline", current[0].1 / old[0].1, 0.6);
+            check_target("idle CPU, ratio to the baseline", current[0].1 / old[0].1, 0.5);
         }
     }
     if work.contains(&"detection") {

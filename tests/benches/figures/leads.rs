@@ -14,11 +14,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::resource_usage::resident_kib;
 use strowger_tests::sipp::Sipp;
 
-/// The node counts as idle once it uses less than [`IDLE_CPU_MS`] within this window. The threshold allows for
-/// rate-limited background scans.
-const IDLE_WINDOW: Duration = Duration::from_secs(5);
-const IDLE_CPU_MS: f64 = 400.0;
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
+use crate::import::{lead_file, wait_until_idle};
 
 /// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
@@ -108,28 +104,6 @@ fn run(
     let per_dial = median(&windows);
     assert_eq!(count(&cluster, "again"), 0, "some calls failed");
     (format!("| {build} | {leads} | {import_s:.0} | {idle_s:.0} | {per_dial:.2} | {memory_mb:.0} |\n"), windows)
-}
-
-fn lead_file(leads: u32) -> String {
-    let mut csv = "vendor_lead_code,first_name,last_name,phone_number,alt_phone,city\n".to_owned();
-    for row in 0..u64::from(leads) {
-        let n = row * 7_654_321 % 10_000_000;
-        let _ = writeln!(csv, "L{n},Anna{},Meyer{},+49171{n:07},+49172{n:07},Berlin", n % 997, n % 9_973);
-    }
-    csv
-}
-
-/// Waits for the compaction and indexing that follow the import, so that their CPU time is not attributed to the dials.
-fn wait_until_idle(cluster: &Cluster) {
-    let started = Instant::now();
-    loop {
-        let before = cluster.cpu_ms();
-        sleep(IDLE_WINDOW);
-        if cluster.cpu_ms() - before < IDLE_CPU_MS {
-            return;
-        }
-        assert!(started.elapsed() < SETTLE_TIMEOUT, "the node stays busy after the import");
-    }
 }
 
 /// Returns the number of completed leads, and the peak memory in MB.

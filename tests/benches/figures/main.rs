@@ -44,7 +44,7 @@ const CALL_RATE: u32 = 50;
 type SectionSpec = (&'static str, u64, fn(&mut String));
 
 const SECTIONS: &[SectionSpec] = &[
-    ("compare", 25, compare::measure),
+    ("compare", 30, compare::measure),
     ("centre", 31, centre::measure),
     ("scale", 12, scale::measure),
     ("capacity", 4, capacity::measure),
@@ -66,7 +66,7 @@ const SECTIONS: &[SectionSpec] = &[
     ("media", 5, media),
     ("audio", 2, audio),
     ("idle", 4, idle::measure),
-    ("import", 7, import::measure),
+    ("import", 25, import::measure),
 ];
 
 fn main() -> ExitCode {

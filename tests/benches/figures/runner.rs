@@ -15,7 +15,7 @@ use strowger_tests::binaries::repository;
 use crate::{SECTIONS, SectionSpec};
 
 /// The sections that compare with the baseline build.
-const WITH_BASELINE: [&str; 4] = ["compare", "idle", "leads", "reads"];
+const WITH_BASELINE: [&str; 5] = ["compare", "idle", "import", "leads", "reads"];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// A section times out after three times its expected duration plus this margin, which allows for downloads and
 /// compilation.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use strowger_tests::api::Api;
-use strowger_tests::call_load::{CallLoad, Options, Pair, SIP};
+use strowger_tests::call_load::{CallLoad, Options, Pair};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::deb_package::DebPackage;
 use strowger_tests::network::Network;
@@ -48,26 +48,15 @@ impl Centre {
         const SDES: &str = "media_encryption = sdes\n";
         let network = Network::isolated();
         let spool = tempfile::tempdir().expect("a temporary directory");
-        let trunk = format!(
-            "[carrier]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\n{SDES}\
-             [carrier]\ntype = identify\nendpoint = carrier\nmatch = {}\n",
-            SIP.ip()
-        );
-        let asterisk = server::asterisk(package, agents, SDES, &trunk);
-        let mut queue =
-            "[general]\nautofill = yes\n[main]\nstrategy = rrmemory\nringinuse = no\nretry = 1\n".to_owned();
-        queue.extend((0..agents).map(|n| format!("member => PJSIP/{}\n", extension(n))));
-        asterisk.write("queues.conf", &queue);
-        let dialplan = format!(
-            "[phones]\nexten => {QUEUE},1,MixMonitor({}/${{CALLERID(num)}}.wav,b)\nsame => n,Queue(main,r)\n",
-            spool.path().display()
-        );
-        asterisk.write("extensions.conf", &dialplan);
-        for module in ["app_queue", "format_wav", "app_mixmonitor"] {
+        let asterisk = server::asterisk(package, agents, SDES, &server::asterisk_trunk(SDES));
+        for module in ["format_wav", "app_mixmonitor"] {
             asterisk.command(&format!("module load {module}.so"));
         }
-        asterisk.command("queue reload all");
-        asterisk.command("dialplan reload");
+        let dialplan = format!(
+            "exten => {QUEUE},1,MixMonitor({}/${{CALLERID(num)}}.wav,b)\nsame => n,Queue(main,r)\n",
+            spool.path().display()
+        );
+        server::add_asterisk_queue(&asterisk, agents, "strategy = rrmemory\n", &dialplan);
         let server = Server::Asterisk { asterisk, _network: network };
         Self::new(server, agents, Desktops::default(), Recordings::Spool(spool))
     }

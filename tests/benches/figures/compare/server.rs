@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::bench::{setting, withhold};
 use strowger_tests::binaries::{fixture, run};
+use strowger_tests::call_load::SIP;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::deb_package::DebPackage;
 use strowger_tests::kamailio::Kamailio;
@@ -93,7 +94,7 @@ impl Subject {
         match self {
             Self::Strowger(bin_dir) => Server::Strowger(Cluster::start_with_binaries(bin_dir, "figures.toml", |dir| {
                 write_users(dir);
-                Vec::from_iter(has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())))
+                counter_settings()
             })),
             Self::Asterisk(package) => {
                 Server::Asterisk { _network: Network::isolated(), asterisk: asterisk(package, REGISTRATIONS, "", "") }
@@ -214,6 +215,11 @@ fn has_counters() -> bool {
     setting("COUNTERS").is_some()
 }
 
+/// The nodes' environment for [`has_counters`].
+pub fn counter_settings() -> Vec<(String, String)> {
+    Vec::from_iter(has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())))
+}
+
 /// A node's allocation count: the `nrequests` column of the latest jemalloc summary in its log.
 fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
     let path = cluster.dir().join(format!("n{node}/log/start.log"));
@@ -264,4 +270,24 @@ pub fn asterisk(package: &DebPackage, extensions: u32, options: &str, trunks: &s
     // Asterisk's cheapest way to relay RTP.
     asterisk.command("module load bridge_native_rtp.so");
     asterisk
+}
+
+/// The `pjsip.conf` sections of the trunk that callers arrive on.
+pub fn asterisk_trunk(options: &str) -> String {
+    format!(
+        "[carrier]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\n{options}\
+         [carrier]\ntype = identify\nendpoint = carrier\nmatch = {}\n",
+        SIP.ip()
+    )
+}
+
+/// Adds the queue `main` with the first extensions as its members, and replaces the dial plan.
+pub fn add_asterisk_queue(asterisk: &Asterisk, agents: u32, options: &str, dialplan: &str) {
+    let mut queue = format!("[general]\nautofill = yes\n[main]\nringinuse = no\nretry = 1\n{options}");
+    queue.extend((0..agents).map(|n| format!("member => PJSIP/{}\n", extension(n))));
+    asterisk.write("queues.conf", &queue);
+    asterisk.write("extensions.conf", &format!("[phones]\n{dialplan}"));
+    for command in ["module load app_queue.so", "queue reload all", "dialplan reload"] {
+        asterisk.command(command);
+    }
 }

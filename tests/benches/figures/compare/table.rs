@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use strowger_tests::bench::{BenchMetric, Load, MetricValue, median, percentile, ratio, record};
 
 use super::server::Subject;
-use super::{CONCURRENCY, Cost, RELAYED_CALLS, STEADY_S, Workload};
+use super::{CONCURRENCY, Cost, RELAYED_CALLS, STEADY_S, Workload, queue};
+use crate::CALL_RATE;
 use crate::workload::{check_target, scaled};
 
 /// A server with its measurements.
@@ -67,7 +68,7 @@ impl Column {
     fn ratio_to(&self, peer: &Self, workload: Workload, metric: Metric) -> MetricValue {
         let load = match workload {
             Workload::Register | Workload::Saturation => Load::Saturation,
-            Workload::Steady(_) | Workload::Relay => Load::Fixed {
+            Workload::Steady(_) | Workload::Queue | Workload::Relay => Load::Fixed {
                 busy: peer.median(workload, |cost| cost.usage.busy),
                 dropped: peer.costs(workload).any(|cost| cost.failed > 0),
             },
@@ -89,11 +90,14 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
          the eBPF relay's work to the sender, so compare the whole machine there.\n\n\
          Setup time runs from the authenticated request to its 200. At saturation the server is pinned to one core, and \
          SIPp keeps {CONCURRENCY} transactions in flight from the other, timing them in steps of 4 ms. Fixed rates run for \
-         {} s, with kernel receive timestamps and a callee that answers at once; their CPU includes the idle load.\n\n\
+         {} s, with kernel receive timestamps and a callee that answers at once; their CPU includes the idle load. \
+         Queued calls arrive unchallenged over a trunk, for {} agents with {} s of wrap-up.\n\n\
          The servers take turns, and restart for each workload. Figures are medians of {rounds} rounds; setup times and \
          failures are pooled. Parentheses give Strowger divided by that column, in **bold** where Strowger is behind.\n\n\
          | Workload | Measure | {} |\n|---|---|{}",
         scaled(STEADY_S),
+        queue::AGENTS,
+        queue::WRAP_UP_S,
         names.join(" | "),
         "---|".repeat(columns.len())
     );
@@ -130,14 +134,14 @@ fn record_metrics(ours: &Column, others: &[Column]) {
 }
 
 fn check_targets(ours: &Column, other: &Column, workloads: &[Workload]) {
-    let is_asterisk = matches!(other.subject, Subject::Asterisk(_));
     for &workload in workloads {
         for (name, metric) in metrics(workload) {
-            let limit = match (is_asterisk, workload, metric) {
-                (true, Workload::Steady(_), Metric::Setup) => 2.0,
-                (true, Workload::Steady(10..), Metric::Cpu)
-                | (true, Workload::Relay, Metric::Memory)
-                | (false, Workload::Saturation, Metric::Cpu) => 1.0,
+            let limit = match (&other.subject, workload, metric) {
+                (Subject::Asterisk(_), Workload::Steady(_), Metric::Setup) => 2.0,
+                (Subject::Asterisk(_), Workload::Steady(CALL_RATE) | Workload::Queue, Metric::Cpu)
+                | (Subject::Kamailio(_), Workload::Saturation, Metric::Cpu) => 1.0,
+                (Subject::Asterisk(_), Workload::Relay, Metric::Memory) => 0.8,
+                (Subject::Strowger(_), Workload::Queue, Metric::Cpu) => 0.5,
                 _ => continue,
             };
             let name = format!("{}, {name}, ratio to {}", title(workload), other.name);
@@ -151,6 +155,7 @@ pub fn title(workload: Workload) -> String {
         Workload::Register => "REGISTER at saturation".to_owned(),
         Workload::Saturation => "call at saturation".to_owned(),
         Workload::Steady(rate) => format!("call at {rate} calls/s"),
+        Workload::Queue => format!("queued call at {CALL_RATE} calls/s"),
         Workload::Relay => format!("relayed call, one of {RELAYED_CALLS}"),
     }
 }
@@ -163,7 +168,7 @@ fn metrics(workload: Workload) -> Vec<(&'static str, Metric)> {
             ("total memory (PSS), MiB", Metric::Memory),
             ("packets lost", Metric::Failed),
         ],
-        Workload::Register | Workload::Saturation | Workload::Steady(_) => vec![
+        Workload::Register | Workload::Saturation | Workload::Steady(_) | Workload::Queue => vec![
             ("CPU ms", Metric::Cpu),
             ("per second", Metric::Rate),
             ("server CPU, %", Metric::Utilisation),
@@ -181,6 +186,9 @@ fn metrics(workload: Workload) -> Vec<(&'static str, Metric)> {
 
 /// Another server's result, and the ratio of ours to it.
 fn cell(ours: &Column, other: &Column, workload: Workload, metric: Metric) -> String {
+    if other.costs(workload).next().is_none() {
+        return "–".to_owned();
+    }
     let value = rounded(other.value(workload, metric));
     match ours.ratio_to(other, workload, metric) {
         _ if matches!(metric, Metric::Failed | Metric::Utilisation) => value,
