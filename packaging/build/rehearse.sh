@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Lets a daemon do the usual work of an exchange for about a minute, for packaging/build/tune.sh.
+# Runs the PGO training workload for packaging/build/tune.sh, which takes about a minute and a half.
 #
 #   packaging/build/rehearse.sh DAEMON
 #
-# First the demonstration runs as it comes, with its queues and agents. Then phones register and call, as fast as they
-# can and at a steady rate, and a node dies under 200 calls. The addresses are those of the demonstration, so this runs
-# in a network of its own where the system allows one.
+# The demo runs first. Then phones register, call each other at saturation and at 50 calls/s, and call a queue. Last,
+# a node is killed under 200 calls. The demo's addresses are fixed, so this runs in a network namespace if it can.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: packaging/build/rehearse.sh DAEMON" >&2; exit 2; }
@@ -17,7 +16,7 @@ fi
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 daemon=$(realpath "$1")
 work=$(mktemp -d)
-trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$work"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 cd "$work"
 
 fail() { echo "rehearsal: $*" >&2; exit 1; }
@@ -45,10 +44,21 @@ phones() {
         -key contact 127.0.0.1:6090 -s 0 -nostdin "${@:3}" >/dev/null 2>&1
 }
 
-# play SCENARIO PORT OPTION ...    waits for the end of the phones. A busy machine may fail a few calls.
+# play SCENARIO PORT OPTION ...    waits for SIPp to exit. A busy machine may fail a few calls, but not most.
 play() {
-    (phones "$@" -inf "$1.csv" -timeout 120s -timeout_error 127.0.0.1:5060) || [ $? -eq 1 ] \
+    (phones "$@" -inf "$1.csv" -timeout 120s -timeout_error -trace_stat -stf "$2.stats" 127.0.0.1:5060) || [ $? -eq 1 ] \
         || fail "SIPp could not play tests/scenarios/$1.xml"
+    awk -F';' 'NR == 1 { for (i = 1; i <= NF; i++) column[$i] = i }
+        END { exit $column["SuccessfulCall(C)"] <= $column["FailedCall(C)"] }' "$2.stats" \
+        || fail "most calls of tests/scenarios/$1.xml failed"
+    rm "$2.stats"
+}
+
+# start_callees REGISTRATIONS    They register from the port where they answer, or the nodes would assume NAT.
+start_callees() {
+    play register 6090 -m "$1" -r 20000 -l 50
+    phones answer_until_bye 6090 -aa -m 1000000 -l 1000 &
+    callees=$!
 }
 
 start sample
@@ -64,16 +74,24 @@ for ((own = 20000; own < 21000; own++)); do
     echo "$own;$login" >>register.csv
     ((own >= 20500)) || echo "$own;$login;$((own + 500))" >>call_auth.csv
 done
+printf "[[number]]\nnumber = '4008'\ntarget = 'queue:main'\n[[queue]]\nname = 'main'\nwrap_s = 1\n" >>figures.toml
+for ((own = 20850; own < 21000; own++)); do
+    printf "[[agent]]\nid = 'a%s'\nextension = '%s'\nqueues = ['main']\nsigned_in = true\n" "$own" "$own"
+done >>figures.toml
 
 start busy --no-traffic --site figures.toml
-play register 6090 -m 6000 -r 20000 -l 50
-phones stay 6090 -m 1000000 -l 1000 &
+start_callees 6000
 play call_auth 6091 -m 1500 -r 20000 -l 50 -key talk_ms 0
 play call_auth 6091 -m 600 -r 50 -l 1000 -key talk_ms 500
+sed -i.direct '2,$s/[0-9]*$/4008/' call_auth.csv
+play call_auth 6091 -m 1000 -r 50 -l 1000 -key talk_ms 500
+mv call_auth.csv.direct call_auth.csv
 stop
+kill "$callees"
+wait "$callees" || true
 
 start dying --no-traffic --site figures.toml
-play register 6091 -m 1000 -r 20000 -l 50
+start_callees 1000
 (sleep 3 && kill -KILL "$(cat dying/n1/pid)") &
 play call_auth 6092 -m 200 -r 200 -l 200 -key talk_ms 4000
 stop
