@@ -62,6 +62,19 @@ async fn record_values_are_normalised_and_versioned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn import_is_incomplete_until_its_last_batch() {
+    let bench = bench_with_customer().await;
+    for (offset, state) in [(0, "incomplete"), (1, "imported")] {
+        let rows = json!([{"line": offset + 2, "id": format!("P{offset}"), "customer": "C1"}]);
+        let batch = json!({"import": "i1", "offset": offset, "last": offset == 1, "rows": rows});
+        let (status, _, text) = bench.request("POST", "/v1/records/purchase/import", Some(&batch)).await;
+        assert_eq!(status, 200, "{text}");
+        assert_eq!(bench.get("/v1/import-runs/i1").await["state"], state);
+    }
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn import_reports_unknown_customers_by_line() {
     let bench = bench_with_customer().await;
     let rows = json!({"import": "i1", "offset": 0, "last": true, "rows": [

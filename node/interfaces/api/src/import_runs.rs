@@ -14,7 +14,7 @@ pub struct ImportRun {
     pub import: String,
     /// The name of the importing token or user.
     pub by: String,
-    /// `imported`, `undoing` or `undone`.
+    /// `incomplete` while it runs or if it was interrupted, then `imported`, `undoing` or `undone`.
     pub state: String,
     /// The time of its first change.
     pub began_at: Timestamp,

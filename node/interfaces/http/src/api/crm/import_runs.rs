@@ -5,8 +5,8 @@ use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::ImportRunQuery;
 use strowger_model::command::{CrmChange, Reply};
-use strowger_model::crm::keys;
 use strowger_model::crm::undo_journal::{ImportRun, ImportedChange, JournalEntry};
+use strowger_model::crm::{ImportRow, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{ImportRunId, TenantId};
 use strowger_model::limits::{DAY_MS, IMPORT_UNDO_MS};
@@ -31,13 +31,14 @@ pub async fn list_runs(
 ) -> Result<Json<Vec<api::ImportRun>>, ApiError> {
     let ((tenant, _), after) = (tenant_and_site(&context)?, parse_cursor(&page)?);
     let found = read_blocking(&context, move |rows| {
-        runs(rows, &tenant, after).take(page_limit(page.limit)).map(|run| view(&run)).collect()
+        runs(rows, &tenant, after).take(page_limit(page.limit)).map(|run| view(rows, &tenant, &run)).collect()
     });
     Ok(Json(found.await?))
 }
 
 pub async fn show_run(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<api::ImportRun>, ApiError> {
-    Ok(Json(view(&find(&context, id).await?)))
+    let ((tenant, _), run) = (tenant_and_site(&context)?, find(&context, id).await?);
+    read_blocking(&context, move |rows| view(rows, &tenant, &run)).await.map(Json)
 }
 
 pub async fn undo_run(Unscoped(context): Unscoped, Path(id): Path<String>) -> Result<Json<api::ImportRun>, ApiError> {
@@ -93,8 +94,11 @@ fn runs(rows: &dyn RowsRead, tenant: &TenantId, after: Option<ImportRunId>) -> i
         .filter(|run| !run.is_expired)
 }
 
-fn view(run: &ImportRun) -> api::ImportRun {
+fn view(rows: &dyn RowsRead, tenant: &TenantId, run: &ImportRun) -> api::ImportRun {
+    let progress = rows.get(Table::CustomerImport, &keys::import(tenant, &run.import));
+    let progress = progress.and_then(|row| decode_row::<ImportRow>(&row)).filter(|row| row.run == Some(run.id));
     let state = match run.undo {
+        None if progress.is_some_and(|row| row.ended_at.is_none()) => "incomplete",
         None => "imported",
         Some(_) if run.is_undoing() => "undoing",
         Some(_) => "undone",

@@ -50,7 +50,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("HoursOverrideState", "open closed as_scheduled".into(), "HoursOverrideEvent"),
         ("HoursState", "open closed".into(), "Hours"),
         ("ImportEventState", "wanted running ended failed".into(), "CustomerImportEvent"),
-        ("ImportRunState", "imported undoing undone".into(), "ImportRun"),
+        ("ImportRunState", "incomplete imported undoing undone".into(), "ImportRun"),
         ("ImportState", "running ended".into(), "CustomerImport"),
         ("JobState", JobState::ALL.map(JobState::as_str).join(" "), "Job"),
         ("JobStateFilter", "pending retrying running failed unknown".into(), "JobFilter /v1/jobs"),
