@@ -135,8 +135,8 @@ pub enum CustomerVerb {
         #[arg(value_name = "FILE.zip")]
         file: PathBuf,
     },
-    /// Permanently erase a person (GDPR): from the database immediately, from all nodes' disks within a day. CDRs
-    /// are anonymised
+    /// Permanently erase a person (GDPR): from the database within minutes, from all nodes' disks within a day.
+    /// CDRs are anonymised
     Erase {
         #[command(flatten)]
         person: gdpr::PersonArgs,

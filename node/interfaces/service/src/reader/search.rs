@@ -44,7 +44,8 @@ const LEADS_MAX: usize = 10_000;
 
 const CONTACTS_UNSEARCHED: &str = "the search index is not ready, so notes that exist only in a customer's contact history \
     were not searched; see `strowger reporting status`";
-const LEADS_UNSEARCHED: &str = "leads were not searched: the search index is not ready, or over 10,000 of them match";
+const LEADS_UNSEARCHED: &str = "leads were not searched: over 10,000 match, or the search index is not ready, as \
+    after an import; see `strowger reporting status`";
 
 /// A validated search.
 #[derive(Debug)]
