@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use strowger_model::call::LegRow;
 use strowger_model::ids::{LegId, NodeId};
+use strowger_state::State;
 
 use crate::legs::{FromPbx, parse_checkpoint};
 use crate::phones::FromPhone;
@@ -83,7 +84,7 @@ impl World {
             rejection.is_acked.store(true, Ordering::Release);
         }
         match message {
-            FromPhone::Invite if admitting => return,
+            FromPhone::Invite if admitting || is_failover_pending(&process.state.read(), node, far) => return,
             FromPhone::Invite => {
                 return match rejected_status {
                     Some(status) => self.reply(node, incarnation, far, FromPbx::Final(status)),
@@ -207,4 +208,11 @@ impl World {
             }
         }
     }
+}
+
+/// True if the node has taken over this caller's call. Like the daemon, it drops a retransmitted INVITE until it has
+/// resumed the leg, because that INVITE would start a second call.
+fn is_failover_pending(state: &State, node: u64, far: u64) -> bool {
+    let mut callers = state.moved_calls().filter(|call| call.owner == NodeId(node)).filter_map(|call| call.caller());
+    callers.any(|leg| leg.is_live() && leg.sip_call_id == format!("far-{far}"))
 }
