@@ -17,6 +17,7 @@
 #   packaging/setup.sh ami           the AMI clients panoramisk and asterisk-manager; prints their directory
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh whisper       whisper.cpp and openai/whisper-tiny; prints their directory
+#   packaging/setup.sh llama         llama.cpp and HuggingFaceTB/SmolLM2-135M-Instruct; prints their directory
 #   packaging/setup.sh prompts       Piper and openai/whisper-base, for node/sounds; prints their directory
 #   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
 #   packaging/setup.sh kannel        Kannel, an SMS gateway
@@ -589,6 +590,19 @@ whisper)
         "$prefix/venv/bin/pip" install --quiet --no-compile huggingface_hub numpy safetensors >&2
         "$prefix/venv/bin/python" "$root/packaging/dev/whisper_model.py" openai/whisper-tiny "$prefix/tiny.part" >&2
         mv "$prefix/tiny.part" "$prefix/tiny.bin"
+    fi
+    echo "$prefix"
+    ;;
+llama)
+    prefix=$cache/tools/llama
+    [ -x "$prefix/bin/llama-server" ] || "$root/packaging/build/conda.sh" "$prefix" 'llama.cpp=9222=cpu*' >&2 \
+        || fail "llama.cpp could not be installed from conda-forge"
+    if [ ! -f "$prefix/smol.gguf" ]; then
+        need_packages "the language model" python3-venv
+        /usr/bin/python3 -m venv "$prefix/venv"
+        "$prefix/venv/bin/pip" install --quiet --no-compile gguf huggingface_hub ml_dtypes safetensors >&2
+        "$prefix/venv/bin/python" "$root/packaging/dev/llama_model.py" HuggingFaceTB/SmolLM2-135M-Instruct "$prefix/smol.part" >&2
+        mv "$prefix/smol.part" "$prefix/smol.gguf"
     fi
     echo "$prefix"
     ;;

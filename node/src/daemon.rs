@@ -624,6 +624,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let (address, data) = (config.listen.address, config.data.clone());
     context.spawn_job("provisioning", move |context| provisioning::serve(context, address));
     start_reporting_feed(context, config);
+    context.spawn_job("summaries", strowger_background::summaries::run);
     context.spawn_job("transcription", strowger_background::transcription::run);
     if let Some(settings) = config.backup.clone() {
         context.spawn_job("continuous-backup", move |context| {

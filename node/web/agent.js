@@ -4,7 +4,7 @@
 import { restoreUnsaved } from './desk/autosave.js';
 import { syncCases } from './desk/cases.js';
 import { acceptFromTabs, clickedNumber, confirmDial, handOver } from './desk/click-to-dial.js';
-import { loadFaxLines, refreshSent, watchDraft } from './desk/compose.js';
+import { loadFaxLines, refreshSent } from './desk/compose.js';
 import { syncConversations } from './desk/conversations.js';
 import { closeStaleDialog } from './desk/dialog.js';
 import { followInbox, yieldToCall } from './desk/inbox.js';
@@ -72,7 +72,6 @@ async function start() {
   discover();
   link.follow();
   followInbox();
-  watchDraft();
   setInterval(refreshSent, POLL_MS);
   every(POLL_MS, () => {
     refresh();

@@ -3,8 +3,10 @@
 export type AgentInbox = {
   accounts: Array<string>;
   away: boolean;
+  can_pick: boolean;
   capacity: Record<string, number>;
   interactions: Array<Conversation>;
+  notices: Array<InboxNotice>;
   owned: Array<Conversation>;
   version: string;
 };
@@ -131,6 +133,14 @@ export type ConfirmedField = {
   by: string;
 };
 
+export type ContactSummary = {
+  contact: string;
+  corrected_by: string | null;
+  model: string;
+  outcome: string | null;
+  text: string;
+};
+
 export type Conversation = {
   account: string;
   address: string;
@@ -149,6 +159,7 @@ export type Conversation = {
   first_response_ms: number | null;
   handle_ms: number;
   id: string;
+  labels: Array<string>;
   merged_into: string | null;
   merges: number;
   messages: number;
@@ -209,6 +220,7 @@ export type ConversationMessage = {
   headers: Record<string, string>;
   html: string | null;
   interaction: string;
+  mentions: Array<string>;
   new_text: string | null;
   notices: Array<string>;
   original: string | null;
@@ -217,6 +229,7 @@ export type ConversationMessage = {
   seq: number;
   signature: string | null;
   status: MessageStatus;
+  subject: string | null;
   text: string;
   third_party: boolean;
   to: Array<string>;
@@ -294,6 +307,7 @@ export type Desk = {
   secrets: Array<DeskSecret>;
   since_at: string;
   state: AgentState;
+  summaries: boolean;
   tasks: DeskTasks;
   timezone: string;
   today: DeskToday;
@@ -389,6 +403,7 @@ export type DeskContact = {
   outcome: string | null;
   queue: string | null;
   script: string | null;
+  summary: ContactSummary | null;
   talk_ms: number;
   waited_ms: number | null;
 };
@@ -606,6 +621,12 @@ export type Direction = "in" | "out";
 
 export type Disposition = "answered" | "abandoned" | "busy" | "no_answer" | "rejected" | "failed" | "overflowed" | "callback_taken" | "node_lost" | "self_service";
 
+export type DraftRating = {
+  criterion: string;
+  quote: string;
+  rating: number;
+};
+
 export type DueLead = {
   customer: string | null;
   id: string;
@@ -664,6 +685,13 @@ export type IceServer = {
   credential: string;
   urls: Array<string>;
   username: string;
+};
+
+export type InboxNotice = {
+  at: string;
+  by: string;
+  cause: string;
+  interaction: string;
 };
 
 export type Kind = {
@@ -739,8 +767,10 @@ export type MissingField = {
 export type NewConversationMessage = {
   attachments: Array<string>;
   cc: Array<string>;
+  formatted: boolean;
   forward: number | null;
   id: string | null;
+  mentions: Array<string>;
   note: boolean;
   quote: boolean;
   reply_all: boolean;
@@ -864,6 +894,7 @@ export type ReviewComment = {
 export type ReviewDetail = ReviewSummary & {
   calibration: CalibrationResult | null;
   comments: Array<ReviewComment>;
+  draft: Array<DraftRating>;
   evaluations: Array<ReviewEvaluation>;
   form: Scorecard;
   playable: boolean;

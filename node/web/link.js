@@ -48,6 +48,7 @@ export class Refused extends Error {
   constructor(status, problem) {
     super([problem?.what ?? `HTTP ${status}`, problem?.next].filter(Boolean).join('; '));
     this.status = status;
+    this.code = problem?.code;
     this.isTransient = status === 429 || status >= 500;
   }
 }

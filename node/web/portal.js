@@ -3,16 +3,16 @@
 
 import { Dialog, closeStaleDialog } from './desk/dialog.js';
 import { HistoryTab, loadHistory } from './desk/history.js';
-import { leave, switchLanguage } from './desk/session.js';
+import { leave } from './desk/session.js';
 import { restoreSoftphone, softphone } from './desk/softphone.js';
 import { POLL_MS, connect, inform, isOffline, mount, redraw, refresh, store } from './desk/store.js';
-import { Button, Icon, IconButton, Notice, Panel, html, joined } from './desk/ui.js';
+import { Icon, IconButton, LanguageSelect, Navigation, Notice, Panel, html, joined } from './desk/ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './desk/voicemail.js';
 import { Link, every } from './link.js';
 import { login } from './login.js';
 import { CallBars, DialButton, Phone, answerOwnCall } from './portal/calls.js';
 import { DndButton, FollowMe, Forwarding } from './portal/forwarding.js';
-import { language, say, sayAll, useZone } from './say.js';
+import { say, sayAll, useZone } from './say.js';
 /** @import { Portal } from './desk/types.js' */
 
 /** Calls that never ring a phone, as under DND, appear in the history after this time. */
@@ -24,11 +24,11 @@ let portal = null;
 const App = () => portal && html`
   <header>
     <div class="top-bar">
+      ${Navigation('user')}
       <h1 id="who">${joined(portal.name, portal.extension)}</h1>
       ${DndButton(portal)}
       ${Notice(store.notice, () => inform(''))}
-      ${Button(language === 'zh' ? 'English' : '中文', switchLanguage, { id: 'language', tone: 'quiet' })}
-      ${!sessionStorage.getItem('token') && IconButton('lock', say('account'), () => window.open('/account'))}
+      ${LanguageSelect(redraw, store.link)}
       ${IconButton('log-out', say('log_out'), leave)}
     </div>
     ${CallBars(portal)}

@@ -1,34 +1,28 @@
 // The quality review page: reviewers score calls and conversations, and agents read and answer their scores.
 
-import { Button, Icon, IconButton, html } from './desk/ui.js';
+import { Button, IconButton, LanguageSelect, Navigation, html } from './desk/ui.js';
 import { Link } from './link.js';
 import { logOut, login } from './login.js';
 import { Detail } from './review/detail.js';
 import { List, Scores } from './review/list.js';
 import { installPlayer } from './review/player.js';
 import { attempt, connect, navigate, redraw, refresh, store } from './review/store.js';
-import { changeLanguage, language, say, sayAll } from './say.js';
+import { say, sayAll } from './say.js';
 
 const REFRESH_MS = 15_000;
 
 const App = () => html`
   <header class="top-bar">
-    <span class="brand">${Icon('star')}${say('qa_title')}</span>
+    ${Navigation(store.user.role)}
     ${Button(say('qa_scores'), () => navigate(''), { id: 'show-scores', icon: 'trending-up', tone: 'quiet' })}
     <div id="notice" role="alert">
       ${store.error && html`<p class="error">${store.error}${IconButton('x', say('close'), () => redraw({ error: '' }))}</p>`}
     </div>
     <span>${store.user.name}</span>
-    ${Button(language === 'zh' ? 'English' : '中文', switchLanguage, { id: 'language', tone: 'quiet' })}
+    ${LanguageSelect(() => redraw(), store.link)}
     ${store.user.role !== 'agent' && IconButton('log-out', say('log_out'), () => attempt(() => logOut(store.link)))}
   </header>
   <div class="reviews">${List()}${store.review ? Detail(store.review) : Scores()}</div>`;
-
-function switchLanguage() {
-  changeLanguage();
-  document.title = say('qa_title');
-  redraw();
-}
 
 async function start() {
   sayAll();

@@ -1,33 +1,19 @@
-// The texts of the pages, in the language of the browser unless the person chose the other one.
+// The texts of the pages, and times and numbers in the current locale.
 
-import en from './en.js';
-import zh from './zh.js';
+import { current, locale } from './language.js';
 
-const texts = { en, zh };
-export let language =
-  localStorage.getItem('language') ?? (navigator.language.startsWith('zh') ? 'zh' : 'en');
-
-/** The text of this name. Values stand in it in braces, such as {name}. */
+/** The text of this name. Values stand in it in braces, such as {name}, and {n} selects its plural form. */
 export function say(name, values = {}) {
-  const text = (texts[language] ?? en)[name] ?? name;
+  const entry = current.desktop[name] ?? name;
+  const text = typeof entry === 'string' ? entry : entry[new Intl.PluralRules(current.code).select(values.n)] ?? entry.other;
   return text.replace(/\{(\w+)\}/g, (_, value) => String(values[value] ?? ''));
-}
-
-/** Switches the language without a reload, which would end a softphone call. */
-export function changeLanguage() {
-  language = language === 'zh' ? 'en' : 'zh';
-  localStorage.setItem('language', language);
-  sayAll();
 }
 
 /** Puts the texts into the elements of the page that name one. */
 export function sayAll() {
-  document.documentElement.lang = language;
+  document.documentElement.lang = current.code;
   for (const element of document.querySelectorAll('[data-say]')) {
     element.textContent = say(element.dataset.say);
-  }
-  for (const element of document.querySelectorAll('[data-hint]')) {
-    element.setAttribute('placeholder', say(element.dataset.hint));
   }
 }
 
@@ -40,6 +26,17 @@ export function clock(ms) {
   return `${Math.floor(minutes / 60)}:${two(minutes % 60)}:${two(s % 60)}`;
 }
 
+/** A round duration in its largest whole unit, such as 20 sec or 4 hr. */
+export function durationText(ms) {
+  const [unit, size] = [['hour', 3_600_000], ['minute', 60_000]].find(([, size]) => ms >= 5 * 60_000 && ms % size === 0) ?? ['second', 1000];
+  return new Intl.NumberFormat(locale(), { style: 'unit', unit }).format(ms / size);
+}
+
+/** A rate in parts per thousand as a percentage, or a dash for null. @param {number | null} permille */
+export function percent(permille) {
+  return permille === null ? '–' : new Intl.NumberFormat(locale(), { style: 'percent', maximumFractionDigits: 1 }).format(permille / 1000);
+}
+
 /** The time zone of the site; that of this computer until the exchange has told it. */
 let timeZone;
 
@@ -49,10 +46,10 @@ const HOUR = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' };
 /** @type {Map<string, Intl.DateTimeFormat>} */
 const dateFormats = new Map();
 
-/** Creating a formatter is too slow for every render. @param {string} locale @param {object} options */
-function dateFormat(locale, options) {
-  const key = JSON.stringify([locale, options]);
-  const format = dateFormats.get(key) ?? new Intl.DateTimeFormat(locale, options);
+/** Creating a formatter is too slow for every render. @param {string} tag @param {object} options */
+function dateFormat(tag, options) {
+  const key = JSON.stringify([tag, options]);
+  const format = dateFormats.get(key) ?? new Intl.DateTimeFormat(tag, options);
   dateFormats.set(key, format);
   return format;
 }
@@ -61,7 +58,7 @@ function dateFormat(locale, options) {
 export function useZone(name) {
   if (!name || name === timeZone) return;
   try {
-    dateFormat(language, { timeZone: name });
+    dateFormat(locale(), { timeZone: name });
     timeZone = name;
   } catch {
     timeZone = undefined;
@@ -70,7 +67,7 @@ export function useZone(name) {
 
 /** A time in milliseconds by the clock of the site, such as 22:57. */
 export function timeOfDay(ms) {
-  return dateFormat(language, { ...HOUR, timeZone }).format(new Date(ms));
+  return dateFormat(locale(), { ...HOUR, timeZone }).format(new Date(ms));
 }
 
 /** True for a time of the present day. */
@@ -92,7 +89,7 @@ export function appointment(text) {
   const time = new Date(text);
   if (!/T.*Z$/.test(text ?? '') || Number.isNaN(time.getTime())) return text ?? '';
   const format = isToday(text) ? HOUR : { weekday: 'short', day: 'numeric', month: 'short', ...HOUR };
-  const shown = dateFormat(language, { ...format, timeZone }).format(time);
+  const shown = dateFormat(locale(), { ...format, timeZone }).format(time);
   return isToday(text) ? say('today_at', { time: shown }) : shown;
 }
 
@@ -101,20 +98,20 @@ export function dayText(text) {
   if (!/^\d{4}-\d\d-\d\d$/.test(text)) return text;
   // The day has no time zone.
   const format = { day: 'numeric', month: 'short', year: 'numeric', timeZone: 'UTC' };
-  return dateFormat(language, format).format(new Date(text));
+  return dateFormat(locale(), format).format(new Date(text));
 }
 
 /** An amount, a number or a day as people write it. */
 export function valueText(text) {
   if (!/^-?\d+(\.\d+)?$/.test(text)) return dayText(text);
-  return new Intl.NumberFormat(language, { maximumFractionDigits: 2 }).format(Number(text));
+  return new Intl.NumberFormat(locale(), { maximumFractionDigits: 2 }).format(Number(text));
 }
 
 /** A time of the past as people say it: the hour if it was today, else the day. */
 export function moment(text) {
   const time = new Date(text);
   if (Number.isNaN(time.getTime())) return '';
-  const format = isToday(text) ? HOUR : { day: 'numeric', month: 'short', year: '2-digit' };
-  const shown = dateFormat(language, { ...format, timeZone }).format(time);
+  const format = isToday(text) ? HOUR : { day: 'numeric', month: 'short', year: 'numeric' };
+  const shown = dateFormat(locale(), { ...format, timeZone }).format(time);
   return isToday(text) ? say('today_at', { time: shown }) : shown;
 }

@@ -12,7 +12,8 @@
 import { byId, el, show } from './dom.js';
 import { Link, Refused, sleep } from './link.js';
 import { login } from './login.js';
-import { clock, say, sayAll, timeOfDay, useZone } from './say.js';
+import { fillLanguages, fillNavigation } from './navigation.js';
+import { clock, durationText, percent as exactPercent, say, sayAll, timeOfDay, useZone } from './say.js';
 
 const LOOK_MS = 1000;
 const LEARN_MS = 10_000; // How often it is asked which nodes there are.
@@ -37,7 +38,7 @@ let page = 0;
 let turnedAt = performance.now();
 
 /** Never rounded up: 79.9 is not 80. */
-const percent = (permille) => (permille === null ? '–' : `${Math.floor(permille / 10)}%`);
+const percent = (permille) => exactPercent(permille && 10 * Math.floor(permille / 10));
 
 /** How a queue stands: 2 for danger, 1 if the goal is missed, 0 if all is well. */
 function danger(queue, longest) {
@@ -70,7 +71,7 @@ function ring(names) {
 function target({ sl_goal_permille: goal, sl_target_ms: ms }) {
   const level = percent(goalWished || goal);
   if (ms === null) return level;
-  return ms < 300_000 ? say('wall_target', { level, seconds: ms / 1000 }) : say('wall_target_long', { level, time: clock(ms) });
+  return say('wall_target', { level, time: durationText(ms) });
 }
 
 /** Digital channels, as further queues. */
@@ -201,6 +202,8 @@ async function start() {
   const token = await login(texts, (given) => new Link(given).read('/v1/board'));
   const link = new Link(token);
   byId('wall').hidden = false;
+  fillLanguages(byId('language'));
+  link.read('/v1/session').then(({ role }) => fillNavigation(byId('pages'), role), () => {});
   tick();
   const ticking = setInterval(tick, LOOK_MS);
   let learnedAt = 0;

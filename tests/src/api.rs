@@ -139,6 +139,15 @@ impl Api {
         read_response(request.header("idempotency-key", key).send_json(body))
     }
 
+    /// `PUT path` with a JSON body.
+    ///
+    /// # Errors
+    /// The transport's error if there was no response.
+    pub fn put(&self, path: &str, body: &Value) -> Result<ApiResponse, String> {
+        let request = self.agent.put(format!("{}{path}", self.base));
+        read_response(request.header("authorization", format!("Bearer {}", self.token)).send_json(body))
+    }
+
     /// `DELETE path`.
     ///
     /// # Errors

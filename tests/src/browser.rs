@@ -316,7 +316,15 @@ impl Browser {
 
     /// Presses a key with Alt, and with Shift for a capital letter.
     pub fn shortcut(&mut self, key: &str) {
-        let modifiers = if key.chars().all(char::is_uppercase) { 9 } else { 1 };
+        self.press_with_modifiers(key, if key.chars().all(char::is_uppercase) { 9 } else { 1 });
+    }
+
+    /// Presses a key with Ctrl.
+    pub fn press_with_control(&mut self, key: &str) {
+        self.press_with_modifiers(key, 2);
+    }
+
+    fn press_with_modifiers(&mut self, key: &str, modifiers: u8) {
         for kind in ["keyDown", "keyUp"] {
             self.send_command("Input.dispatchKeyEvent", &json!({"type": kind, "key": key, "modifiers": modifiers}));
         }
@@ -350,6 +358,19 @@ impl Browser {
     /// Types text into the field that has the focus.
     pub fn type_text(&mut self, text: &str) {
         self.send_command("Input.insertText", &json!({"text": text}));
+    }
+
+    /// Chooses a language in the page's selector, and waits until it applies.
+    pub fn select_language(&mut self, code: &str) {
+        self.eval(&format!("language.value = '{code}'; language.dispatchEvent(new Event('change'))"));
+        let applied = poll_until(DEADLINE, || (self.eval("document.documentElement.lang") == code).then_some(()));
+        assert!(applied.is_some(), "the page is not in {code}:\n{}", self.text());
+    }
+
+    /// Emulates the system's `light` or `dark` mode.
+    pub fn set_colour_scheme(&mut self, scheme: &str) {
+        let features = json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]});
+        self.send_command("Emulation.setEmulatedMedia", &features);
     }
 
     /// Resizes the viewport.

@@ -659,6 +659,9 @@ impl Engine {
             Command::Transcript(recording, change) => {
                 self.change_transcript(rows, recording, change).unwrap_or_else(Reply::Refused)
             }
+            Command::Summary(contact, change) => {
+                self.change_summary(rows, contact, change).unwrap_or_else(Reply::Refused)
+            }
             Command::TrainingCall(tenant, agent, scenario) => {
                 self.start_training(rows, (tenant, agent), scenario).unwrap_or_else(Reply::Refused)
             }

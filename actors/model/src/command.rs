@@ -410,6 +410,7 @@ pub enum Command {
     },
     /// A step of a recording's transcription.
     Transcript(RecordingId, crate::transcript::TranscriptChange),
+    Summary(crate::quality::Contact, crate::transcript::summary::SummaryChange),
     /// Rings an agent with this training scenario.
     TrainingCall(TenantId, crate::ids::AgentId, String),
     /// The archive objects with these names were deleted.

@@ -79,7 +79,7 @@ pub use self::ivr::{
 };
 pub use self::lookup::{LookupSource, LookupSpec};
 pub use self::nat::NatSpec;
-pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
+pub use self::network::{CredentialSpec, JsonSource, TranslationSpec, TurnSpec, Web};
 pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
@@ -93,7 +93,7 @@ pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
 pub use self::segmentation::{SegmentSpec, SegmentationSpec, TierSpec, ValueSpec, ValueType};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
-pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
+pub use self::transcription::{KeywordSpec, ScenarioSpec, SummarySpec, TranscriptionSpec};
 pub use self::trunk::{
     Account, AccountFault, CallerId, DialFormat, FromUserMode, TrunkAuth, TrunkDtmfMode, TrunkSpec, WeightedEntry,
     uri_at,
@@ -316,6 +316,9 @@ pub struct QueueSpec {
     /// How long a new caller waits for a routing application before agents are offered the call, ms.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub route_wait_ms: u64,
+    /// Agents may browse its waiting conversations, and take one without an offer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub allow_picking: bool,
     /// Consecutive missed offers before the agent is paused; 0 = never.
     #[default(3)]
     pub missed_max: u32,
@@ -621,6 +624,11 @@ pub struct Site {
     pub pages: BTreeMap<String, PageSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub transcription: BTreeMap<String, TranscriptionSpec>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub summaries: BTreeMap<String, SummarySpec>,
+    /// Translations of the web pages, by language tag.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub translations: BTreeMap<String, TranslationSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keywords: BTreeMap<String, KeywordSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

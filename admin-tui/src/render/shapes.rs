@@ -104,6 +104,9 @@ shapes! {
     REPLAY: ["AGENT" "agent", "STATE" "state", "TIME" "state_ms", "TOTAL" "total_ms", "DETAIL" "detail",
         "QUEUE" "queue", "CUSTOMER" "party", "CONTACT" "contact"],
         csv ["agent" "name" "state" "state_ms" "total_ms" "detail" "queue" "party" "contact"];
+    /// A generated summary.
+    CONTACT_SUMMARY: ["CONTACT" "contact", "OUTCOME" "outcome", "OUTDATED" "outdated", "SUMMARY" "text"],
+        csv ["contact" "text" "outcome" "model" "corrected_by" "outdated"];
     /// A transcript in a search.
     TRANSCRIPT: ["RECORDING" "recording", "STARTED" "began_at", "QUEUE" "queue", "AGENTS" "agents",
         "STATE" "state", "KEYWORDS" "keywords", "TEXT" "text"],

@@ -178,6 +178,8 @@ tables! {
     ConversationIndex = 122, "conversation_index";
     /// Unsent replies, by conversation.
     ConversationDraft = 123, "conversation_draft";
+    /// Unsent new messages, by tenant and agent.
+    ComposeDraft = 126, "compose_draft";
     /// Attachments, by id.
     Attachment = 124, "attachment";
     /// Attachment content, by id and offset.
@@ -242,6 +244,8 @@ tables! {
     TranscriptQueue = 151, "transcript_queue";
     /// Finished training calls, by call.
     Training = 152, "training";
+    /// Generated summaries and draft reviews, by call or conversation.
+    Summary = 153, "summary";
     /// Daily call counts of predictive campaigns, by tenant, campaign and day.
     Compliance = 135, "compliance";
     /// Recent campaign attempts, by week and hashed number or customer.

@@ -32,7 +32,7 @@ async fn pages_are_public_but_data_needs_token() {
         ("/portal", "text/html"),
         ("/wall", "text/html"),
         ("/page/agent.js", "text/javascript"),
-        ("/page/page.css", "text/css"),
+        ("/page/theme.css", "text/css"),
         ("/page/jssip.js", "text/javascript"),
     ] {
         let page = bench.cross_origin_request(&format!("GET {path}")).await;

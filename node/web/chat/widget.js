@@ -22,48 +22,8 @@
   const UPLOAD_ATTEMPTS = 5;
   const PICTURE_TYPES = ['image/png', 'image/jpeg', 'image/gif', 'image/webp'];
 
-  /** English and Chinese. @type {Record<string, string[]>} */
-  const TEXTS = {
-    title: ['Chat with us', '在线客服'],
-    minimise: ['Minimise', '最小化'],
-    unread: ['{} new', '{} 条新消息'],
-    connecting: ['Connecting…', '正在连接…'],
-    disconnected: ['Cannot reach the chat. Retrying…', '无法连接在线客服，正在重试…'],
-    online: ['We are online', '客服在线'],
-    offline: ['We are offline. Please leave a message.', '客服暂时离线，请留言。'],
-    queued: ['You are number {} in the queue', '您排在第 {} 位'],
-    received: ['We have your message and will reply when we are back.', '已收到您的留言，我们上线后会尽快回复。'],
-    active: ['Chatting with {}', '{} 正在为您服务'],
-    ended: ['This chat has ended', '会话已结束'],
-    waiting: ['Waiting time: {}', '已等待 {}'],
-    typing: ['{} is typing…', '{} 正在输入…'],
-    picture: ['Send a picture', '发送图片'],
-    picture_invalid: ['Choose a PNG, JPEG, GIF or WebP picture of up to {} MB.', '请选择不超过 {} MB 的 PNG、JPEG、GIF 或 WebP 图片。'],
-    picture_held: ['Your picture will be sent with your first message.', '图片将随您的第一条消息一起发送。'],
-    transcript: ['Messages', '消息记录'],
-    you: ['You', '您'],
-    agent: ['Agent', '客服'],
-    name: ['Name (optional)', '姓名（选填）'],
-    email: ['E-mail', '电子邮箱'],
-    text: ['Message', '消息'],
-    send: ['Send', '发送'],
-    sending: ['Sending…', '发送中…'],
-    end: ['End chat', '结束会话'],
-    restart: ['Start a new chat', '发起新会话'],
-    callback: ['Call me back', '请给我回电'],
-    number: ['Your phone number', '您的电话号码'],
-    back: ['Back', '返回'],
-    callback_done: ['Thank you. We will call you when an agent is available.', '谢谢，有空闲客服时我们会给您回电。'],
-    survey: ['{} (1 = poor, 5 = excellent)', '{}（1 = 很差，5 = 很好）'],
-    comment: ['Comment (optional)', '意见（选填）'],
-    survey_done: ['Thank you for your feedback.', '感谢您的评价。'],
-    too_long: ['A message can have at most {} characters.', '每条消息最多 {} 个字符。'],
-    failed: ['Failed: {}', '操作失败：{}'],
-    SW0830: ['Chat is not enabled for this website.', '此网站未启用在线客服。'],
-    SW0831: ['Too many requests. Please wait a moment.', '请求过于频繁，请稍候。'],
-    SW1200: ['Picture not sent: {}', '图片未发送：类型、大小或数量超出限制。'],
-    SW0832: ['We cannot call this number. Check it, or write to us instead.', '无法回拨此号码，请检查号码或给我们留言。'],
-  };
+  /** The node fills these in: each text has one entry per language. @type {{LANGUAGES: string[], TEXTS: Record<string, string[]>}} */
+  const { LANGUAGES, TEXTS } = { LANGUAGES: [], TEXTS: {} };
 
   const STYLE = `
     :host { all: initial !important; }
@@ -105,11 +65,13 @@
   const chat = (isHosted ? new URLSearchParams(location.search).get('name') : script.dataset.chat) ?? '';
   const query = `?name=${encodeURIComponent(chat)}`;
   const home = new URL(script.src).origin;
-  const isChinese = /^zh/i.test(script.dataset.lang || (!isHosted && document.documentElement.lang) || navigator.language);
+  const pageLanguage = script.dataset.lang || (!isHosted && document.documentElement.lang);
+  const preferred = (pageLanguage ? [pageLanguage] : navigator.languages).flatMap((tag) => [tag, tag.split('-')[0].toLowerCase()]);
+  const language = preferred.find((tag) => LANGUAGES.includes(tag)) ?? 'en';
   const storageKey = `strowger-chat ${chat}`;
 
   /** @param {string} name @param {unknown} [value] */
-  const say = (name, value) => TEXTS[name][Number(isChinese)].replace('{}', () => String(value));
+  const say = (name, value) => TEXTS[name][LANGUAGES.indexOf(language)].replace('{}', () => String(value));
   const randomId = () => [...crypto.getRandomValues(new Uint8Array(16))].map((n) => n.toString(16).padStart(2, '0')).join('');
 
   /** Reads or writes storage. Where it is blocked, the chat lasts until a reload. @param {() => unknown} access */
@@ -536,7 +498,7 @@
     // A constructed style sheet needs no exception in the page's content security policy.
     sheet.replaceSync(STYLE);
     root.adoptedStyleSheets = [sheet];
-    root.append(element(isHosted ? 'main' : 'aside', { lang: isChinese ? 'zh' : 'en', 'aria-label': say('title') }, launcher, panel));
+    root.append(element(isHosted ? 'main' : 'aside', { lang: language, 'aria-label': say('title') }, launcher, panel));
     text.oninput = () => {
       session.draft = text.value;
       save();

@@ -6,7 +6,7 @@ import { advanceCase, callCase, closeCase, selectedCase, toggleAllCases } from '
 import { compose, senders } from './compose.js';
 import { choose, confirm, openDialog } from './dialog.js';
 import { pickDestination } from './directory.js';
-import { accept, offeredThread, selectNextThread, selectedThread, threads } from './inbox.js';
+import { accept, inbox, offeredThread, selectNextThread, selectedThread, threads } from './inbox.js';
 import { answerField, confirmField, needsConfirmation } from './key-field.js';
 import { pickLead, startLead } from './leads.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
@@ -16,9 +16,12 @@ import { keyName } from './shortcuts.js';
 import * as phone from './softphone.js';
 import { stageOf } from './stage.js';
 import { focus, inform, send } from './store.js';
+import { addLabel, assign, canPark, closeThread, snooze } from './thread-actions.js';
 import { openTab } from './tools.js';
 import { Button, html } from './ui.js';
+import { browseWaiting } from './waiting.js';
 import { finish } from './wrap-up.js';
+/** @import { Thread } from './thread.js' */
 /** @import { Action, Desk, Stage } from './types.js' */
 
 /** @type {Stage[]} */
@@ -123,6 +126,8 @@ const HELP = [{ name: 'help', key: '!', icon: 'hand', stages: ALWAYS, needs: 'he
 /** @type {Action[]} */
 const COMPOSE = [
   { name: 'compose', key: 'N', icon: 'square-pen', stages: ALWAYS, when: () => senders().length, run: () => compose() },
+  { name: 'waiting', key: 'W', icon: 'hand', stages: ALWAYS, when: ({ state }) => inbox.can_pick && state !== 'signed_out',
+    run: browseWaiting },
 ];
 
 /** Shortcuts for controls that the panels draw themselves. @type {Action[]} */
@@ -142,10 +147,24 @@ const SHORTCUTS = [
   { name: 'all_cases', key: 'v', stages: IDLE, run: toggleAllCases },
 ];
 
+/**
+ * A shortcut for the accepted conversation in the workspace.
+ * @param {(thread: Thread, desk: Desk) => unknown} run @param {(thread: Thread) => boolean} [applies]
+ * @returns {Pick<Action, 'stages' | 'when' | 'run'>}
+ */
+function onThread(run, applies = () => true) {
+  const current = () => [selectedThread()].find((thread) => thread && !thread.isOffered && applies(thread));
+  return { stages: ALWAYS, when: current, run: (desk) => run(/** @type {Thread} */ (current()), desk) };
+}
+
 /** Shortcuts that also apply while a digital conversation is in the workspace. @type {Action[]} */
 const NAVIGATION = [
   { name: 'accept', key: 'A', stages: ALWAYS, when: () => offeredThread(), run: () => accept(offeredThread()) },
   { name: 'reply', key: 'R', stages: ALWAYS, when: () => selectedThread()?.acceptsReply, run: () => focus('reply') },
+  { name: 'close_thread', key: 'C', ...onThread((thread) => closeThread(thread)) },
+  { name: 'snooze', key: 'Z', ...onThread((thread, desk) => snooze(desk, thread), (thread) => canPark(thread)) },
+  { name: 'assign', key: 'G', ...onThread((thread) => assign(thread), (thread) => canPark(thread)) },
+  { name: 'add_label', key: 'L', ...onThread((thread) => addLabel(thread)) },
   { name: 'next_thread', key: ']', stages: ALWAYS, when: () => threads.size, run: () => selectNextThread() },
   { name: 'dismiss', key: 'm', stages: ALWAYS, when: (desk) => !phone.isConnected() && unreadMessages(desk).length,
     run: dismissMessages },

@@ -107,7 +107,7 @@ async function editFields(caseRow, { card, onChange, options = { outlivesCall: t
   });
   const save = () => store.link.change(path,
     { fields: Object.fromEntries(Object.entries(values ?? {}).filter(([name, text]) => text !== before[name])) });
-  const changed = await openForm(caseName(caseRow), say('save_fields'), inputs, save, options);
+  const changed = await openForm(caseName(caseRow), say('save'), inputs, save, options);
   if (changed) onChange?.(changed);
 }
 

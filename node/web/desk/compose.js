@@ -2,52 +2,32 @@
 
 import { Refused, newId } from '../link.js';
 import { say } from '../say.js';
+import { Autosave } from './autosave.js';
 import { selectedCase } from './cases.js';
-import { confirm, openForm } from './dialog.js';
-import { findThread, inbox, selectedThread } from './inbox.js';
+import { openForm } from './dialog.js';
+import { inbox, selectedThread } from './inbox.js';
 import { parseAddresses } from './recipients.js';
+import { recover } from './recovery.js';
 import { isDiallable, remoteNumber } from './stage.js';
-import { redraw, store, warn } from './store.js';
+import { attempt, redraw, store, warn } from './store.js';
 import { upload } from './thread.js';
-import { Button, Field, Lines, Select, html, joined, withValue } from './ui.js';
+import { Button, Field, Lines, SaveStatus, Select, html, joined, withValue } from './ui.js';
 
-/** @typedef {{id: string, account: string, to: string, cc?: string, subject: string, text: string, customer?: string | null, case?: string | null, source?: string}} Draft */
+/** @typedef {{id: string, account: string, to: string, cc?: string, subject: string, text: string, customer?: string | null, case?: string | null}} Draft */
 /** @typedef {{path: string, channel: string, to: string, status: string, error?: string | null, until: number}} Sent */
 
 const FAX_MB = 10;
 const SENT_LISTED = 5;
 /** How long a receipt or bounce is awaited. Later failures reach supervisors by alarm. */
 const RECEIPT_MS = 600_000;
-const ERASURE_POLL_MS = 10_000;
 const MASKED = /^\*{4}@\S+$/;
 const FAILURES = ['failed', 'unknown'];
-const UNLINKED = { customer: null, case: null, source: '' };
+const UNLINKED = { customer: null, case: null };
 
 /** @type {string[]} */
 let faxLines = [];
 /** @type {Sent[]} */
 let sent = JSON.parse(sessionStorage.getItem('sent') ?? '[]');
-
-/** It stays in the tab, where the PC's next user cannot read it. @returns {Draft | null} */
-const savedDraft = () => JSON.parse(sessionStorage.getItem('compose') ?? 'null');
-const discardDraft = () => sessionStorage.removeItem('compose');
-
-/** True if there is no draft, or the agent discards it. */
-export const confirmDraftLoss = async () => !savedDraft() || confirm(say('unsent_message'), say('discard_draft'));
-
-/** Warns before the tab closes, and discards the draft once the conversation of its recipient is erased or expired. */
-export function watchDraft() {
-  window.addEventListener('beforeunload', (event) => {
-    if (savedDraft()) event.preventDefault();
-  });
-  setInterval(() => {
-    const source = savedDraft()?.source;
-    if (!source || findThread(source)) return;
-    store.link.search(`/v1/interactions/${source}`).catch((error) => {
-      if (error instanceof Refused && error.status === 404 && savedDraft()?.source === source) discardDraft();
-    });
-  }, ERASURE_POLL_MS);
-}
 
 /** The accounts that can start a conversation. */
 export const senders = () => [...inbox.accounts.filter((account) => /^(email|sms):/.test(account)), ...faxLines];
@@ -60,7 +40,7 @@ export async function loadFaxLines() {
   faxLines = lines.map(({ name }) => `fax:${name}`);
 }
 
-/** The recipient in the workspace. @param {string} channel @returns {Pick<Draft, 'to' | 'customer' | 'case' | 'source'>} */
+/** The recipient in the workspace. @param {string} channel @returns {Pick<Draft, 'to' | 'customer' | 'case'>} */
 function recipient(channel) {
   const [desk, thread] = [store.desk, selectedThread()];
   const customer = (thread ? thread.context : desk)?.card?.customer;
@@ -73,9 +53,7 @@ function recipient(channel) {
   const to = channel === 'email'
     ? known.find((address) => /^[^*]+@/.test(address ?? '')) ?? customer?.fields.email?.match(MASKED)?.[0]
     : known.find((address) => isDiallable(address ?? null));
-  // A mere offer may leave the agent's scope, which would look like an erasure.
-  const source = thread && !thread.isOffered ? thread.row.id : '';
-  return to ? { to, customer: customer?.id, case: thread?.row.case ?? caseRow?.id, source } : { to: '', ...UNLINKED };
+  return to ? { to, customer: customer?.id, case: thread?.row.case ?? caseRow?.id } : { to: '', ...UNLINKED };
 }
 
 /** @param {Draft} draft @param {File[]} files @returns {Promise<string>} The path of its status. */
@@ -94,7 +72,7 @@ async function submit(draft, files) {
   const body = channel === 'email'
     ? { ...draft, to, cc: cc.length ? cc : undefined, attachments }
     : { ...draft, cc: undefined, subject: '' };
-  const { interaction, seq } = await store.link.write('POST', '/v1/interactions', { ...body, source: undefined }, true);
+  const { interaction, seq } = await store.link.write('POST', '/v1/interactions', body, true);
   return `/v1/interactions/${interaction}/messages?after=${seq - 1}&limit=1`;
 }
 
@@ -103,25 +81,39 @@ export async function compose(preferred) {
   const account = senders().find((sender) => channelOf(sender) === preferred) ?? senders()[0];
   /** @returns {Draft} */
   const blank = () => ({ id: newId(), account, cc: '', subject: '', text: '', ...recipient(channelOf(account)) });
-  const draft = savedDraft() ?? blank();
-  if (!senders().includes(draft.account)) draft.account = account;
+  const path = `/v1/agents/${encodeURIComponent(store.desk?.agent ?? '')}/draft`;
+  /** @type {Autosave<Draft>} */
+  const saved = new Autosave({ type: 'draft', path });
+  /** @type {Draft} */
+  let draft = saved.value ?? blank();
   const hasInput = () => Boolean(draft.text || draft.subject || draft.cc);
-  /** @param {Partial<Draft>} changes */
-  const edit = (changes) => {
-    Object.assign(draft, changes, { id: newId() });
-    if (hasInput()) sessionStorage.setItem('compose', JSON.stringify(draft));
-    else discardDraft();
+  // The form opens at once, so that no keystroke goes astray. If the agent is faster than the link, both texts are kept.
+  let isLoaded = Boolean(saved.value);
+  const load = async () => {
+    if (isLoaded) return;
+    const stored = await store.link.search(path);
+    if (isLoaded) return;
+    isLoaded = true;
+    if (saved.value) recover(path, { text: stored.text, to: [stored.to] });
+    else if (stored.text || stored.subject || stored.cc) draft = { ...stored, account: senders().includes(stored.account) ? stored.account : account };
     redraw();
   };
-  const fields = () => [Fields(draft, edit), hasInput() && Button(say('discard'), () => edit(blank()), { tone: 'link' })];
+  saved.beforeSave = load;
+  attempt(load);
+  /** @param {Partial<Draft>} changes */
+  const edit = (changes) => saved.edit(draft = { ...draft, ...changes, id: newId() });
+  const fields = () => [Fields(draft, edit),
+    html`<p class="row">${hasInput() && [Button(say('discard'), () => edit(blank()), { tone: 'link' }), SaveStatus(saved.status)]}</p>`];
   await openForm(say('key_compose'), say('send'), fields, async () => {
     const input = document.getElementById('compose-files');
+    await saved.flush();
     const path = await submit(draft, input instanceof HTMLInputElement ? [...input.files ?? []] : []);
     const entry = { path, channel: channelOf(draft.account), to: draft.to, status: 'queued', until: Date.now() + RECEIPT_MS };
     sent = [entry, ...sent].slice(0, SENT_LISTED);
     sessionStorage.setItem('sent', JSON.stringify(sent));
-    discardDraft();
+    edit(blank());
   }, { outlivesCall: true });
+  await saved.flush();
 }
 
 /** @param {Draft} draft @param {(changes: Partial<Draft>) => void} edit */

@@ -43,9 +43,29 @@ function send(thread) {
   queueMicrotask(() => thread.local.outbox.length && document.querySelector('#transcript .bubble:last-of-type')?.scrollIntoView({ block: 'nearest' }));
 }
 
+/** Wraps the selection in a marker, or starts each of its lines with a bullet. @param {'**' | '_' | '- '} marker */
+function format(marker) {
+  const field = document.getElementById('reply');
+  if (!(field instanceof HTMLTextAreaElement)) return;
+  const { value, selectionStart, selectionEnd: end } = field;
+  const start = marker === '- ' ? value.slice(0, selectionStart).lastIndexOf('\n') + 1 : selectionStart;
+  const selection = value.slice(start, end);
+  // Markers must touch their words, and cannot span lines.
+  const marked = marker === '- ' ? selection.replace(/^/gm, marker) : selection.replace(/\S(.*\S)?/g, `${marker}$&${marker}`);
+  field.setRangeText(marked || marker + marker, start, end, 'end');
+  if (!marked) field.setSelectionRange(start + marker.length, start + marker.length);
+  field.dispatchEvent(new Event('input'));
+  field.focus();
+}
+
 /** Enter sends, except in an e-mail and in an IME. @param {Thread} thread @param {KeyboardEvent} event */
 function onKeyDown(thread, event) {
   const hasModifier = event.ctrlKey || event.metaKey;
+  const marker = /** @type {const} */ ({ b: '**', i: '_' })[/** @type {'b' | 'i'} */ (event.key)];
+  if (hasModifier && !event.altKey && marker && thread.row.channel === 'email') {
+    event.preventDefault();
+    return format(marker);
+  }
   const sends = !event.altKey && (hasModifier || (thread.row.channel !== 'email' && !event.shiftKey));
   if (event.key !== 'Enter' || event.isComposing || event.keyCode === 229 || !sends) return;
   event.preventDefault();
@@ -176,6 +196,11 @@ export function Editor(thread) {
           </span>`)}
       </p>
       <div class="row">
+        ${channel === 'email' && [
+          IconButton('bold', say('format_bold'), () => format('**'), 'format-bold'),
+          IconButton('italic', say('format_italic'), () => format('_'), 'format-italic'),
+          IconButton('list', say('format_list'), () => format('- '), 'format-list'),
+        ]}
         ${IconButton('book-open', say('canned_replies'), () => openTab('faq', 'question'), 'canned')}
         ${takesFiles && IconButton('paperclip', say('attach_files'), () => document.getElementById('files')?.click())}
         <input id="files" type="file" multiple hidden onChange=${onChange} />

@@ -1,16 +1,22 @@
 // The fixed bar: agent state, notices and call controls. It never scrolls out of view.
 
-import { clock, language, say } from '../say.js';
+import { hostOrigin } from '../embed/frame.js';
+import { clock, say } from '../say.js';
 import { Buttons, showShortcuts } from './actions.js';
-import { inbox } from './inbox.js';
+import { findThread, focusThread, inbox, selectThread } from './inbox.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
-import { switchLanguage } from './session.js';
 import { openSettings } from './settings.js';
 import { isConnected, isMuted, isReconnecting, untrackedCall } from './softphone.js';
-import { headline, partyName, stageName, stageOf } from './stage.js';
-import { inform, isOffline, now, send, store } from './store.js';
-import { Button, Icon, IconButton, Lines, Notice, html, joined } from './ui.js';
+import { headline, isTextOnly, partyName, stageName, stageOf } from './stage.js';
+import { attempt, inform, isOffline, now, redraw, send, store } from './store.js';
+import { Button, Icon, IconButton, LanguageSelect, Lines, Navigation, Notice, html, joined } from './ui.js';
+import { viewConversation } from './viewer.js';
 /** @import { Desk, Stage } from './types.js' */
+
+/** What the server stores for a pause without a reason code. */
+const NO_REASON = 'operator';
+/** More banners would push the workspace away. */
+const NOTICES_SHOWN = 2;
 
 /** @param {Desk} desk */
 export function Header(desk) {
@@ -18,16 +24,16 @@ export function Header(desk) {
   return html`
     <header>
       <div class="top-bar">
-        <span class="brand">${Icon('headset')}Strowger</span>
+        ${!hostOrigin && Navigation('agent')}
         <span class="state">
-          <i class="dot" data-state=${stage} />
+          <i class="dot" data-state=${isTextOnly(desk) ? 'ready' : stage} />
           <strong id="state" role="status">${stateText(desk, stage)}</strong>
           <span id="timer">${timerText(desk, stage)}</span>
         </span>
         ${Buttons(desk, 'state')}
         ${Notice(store.notice, () => inform(''))}
         ${Buttons(desk, 'help')}
-        ${Button(language === 'zh' ? 'English' : '中文', switchLanguage, { id: 'language', tone: 'quiet' })}
+        ${!hostOrigin && LanguageSelect(redraw, store.link)}
         ${IconButton('keyboard', say('key_shortcuts'), () => showShortcuts(desk))}
         ${Button(joined(desk.name, desk.extension), openSettings, { id: 'who', icon: 'settings', tone: 'quiet' })}
       </div>
@@ -38,6 +44,7 @@ export function Header(desk) {
       ${Outage(desk)}
       ${Away(desk)}
       ${Messages(desk)}
+      ${inbox.notices.slice(-NOTICES_SHOWN).map(InboxNotice)}
     </header>`;
 }
 
@@ -45,7 +52,7 @@ export function Header(desk) {
 function stateText(desk, stage) {
   const { reason, pending } = desk;
   const what = pending === 'sign-out' ? say('key_sign_out') : pending?.replace(/^pause(: $)?/, say('key_pause'));
-  return joined(stageName(desk), stage === 'paused' && reason, what && say('then', { what }));
+  return joined(stageName(desk), stage === 'paused' && reason !== NO_REASON && reason, what && say('then', { what }));
 }
 
 /** @param {Desk} desk @param {Stage} stage */
@@ -81,7 +88,7 @@ function Outage(desk) {
   const silence = Date.now() - store.receivedAt;
   return (isOffline() || desk.no_new_calls) && html`
     <p id="trouble" class="banner error">
-      ${Icon('triangle-alert')}<span role="alert">${say(isOffline() ? 'offline' : 'no_new_calls')}</span>
+      ${Icon('triangle-alert')}<span role="alert">${say(isOffline() && !store.lacksQuorum ? 'offline' : 'no_new_calls')}</span>
       ${isOffline() && clock(silence)}
     </p>`;
 }
@@ -100,5 +107,20 @@ function Messages(desk) {
       ${Icon('messages-square')}
       <div tabindex="0">${messages.reverse().map(({ from, text }) => html`<p><strong>${from}</strong> ${text}</p>`)}</div>
       ${Button(say('key_dismiss'), () => dismissMessages(desk), { key: isConnected() ? undefined : 'm' })}
+    </div>`;
+}
+
+/** @param {(typeof inbox.notices)[number]} notice */
+function InboxNotice(notice) {
+  const { interaction: id, cause, by } = notice;
+  const dismiss = () => attempt(() => store.link.write('DELETE', `/v1/interactions/${id}/notices`, undefined, true));
+  const open = () => {
+    dismiss();
+    return findThread(id) ? selectThread(id) : viewConversation(id);
+  };
+  return html`
+    <div key=${id + cause} class="banner note" role="status">
+      ${Icon(cause === 'merge' ? 'merge' : 'at-sign')}<div>${say(`notice_${cause}`, { name: by })}</div>
+      ${Button(say('notice_open'), open)}${Button(say('key_dismiss'), () => [dismiss(), focusThread()])}
     </div>`;
 }

@@ -18,7 +18,7 @@ const READ_CHECK_MS = 500;
 export const CHANNEL_ICONS = { chat: 'message-circle', email: 'mail', sms: 'smartphone', connector: 'messages-square', fax: 'printer' };
 
 /** @type {Inbox} */
-export const inbox = { version: '', away: false, accounts: [], interactions: [], owned: [] };
+export const inbox = { version: '', away: false, accounts: [], interactions: [], owned: [], can_pick: false, notices: [] };
 /** The offered and active conversations. @type {Map<string, Thread>} */
 export const threads = new Map();
 /** The agent's other open conversations, which load when they are selected. @type {Map<string, Thread>} */
@@ -30,8 +30,13 @@ export const findThread = (id) => threads.get(id) ?? owned.get(id);
 /** The conversation in the workspace, unless that shows the call or the agent's cases. */
 export const selectedThread = () => findThread(selectedId);
 export const hasInbox = () => inbox.accounts.length + threads.size + owned.size > 0;
-export const offeredThread = () => [...threads.values()].find(({ isOffered }) => isOffered);
 export const unreadThreads = () => [...threads.values()].filter(({ isOffered, unread }) => isOffered || unread).length;
+
+/** The offer that the accept key takes: a live chat first, since its visitor is waiting. */
+export function offeredThread() {
+  const offers = [...threads.values()].filter(({ isOffered }) => isOffered);
+  return offers.find(({ row }) => row.presence && !row.presence.gone_at && !row.customer_left) ?? offers[0];
+}
 
 /** @param {string} id Empty for the call or the agent's cases. @param {{ afterRequest?: boolean }} [options] */
 export function selectThread(id, options) {
@@ -50,14 +55,16 @@ export function selectThread(id, options) {
 export function focusThread({ afterRequest = false } = {}) {
   redraw();
   queueMicrotask(() => {
-    if (!afterRequest || !isEditing()) (document.getElementById('reply') ?? document.getElementById('transcript'))?.focus();
+    if (!afterRequest || !(isEditing() || isMidText())) (document.getElementById('reply') ?? document.getElementById('transcript'))?.focus();
   });
 }
 
 /** Advances to the next conversation that needs work. @param {Thread} thread */
 export function leaveThread({ row }) {
   const next = (!store.desk?.call && [...threads.keys()].find((id) => id !== row.id)) || '';
-  if (selectedId === row.id) selectThread(next, { afterRequest: true });
+  if (selectedId !== row.id) return;
+  guardTyping(false);
+  selectThread(next, { afterRequest: true });
 }
 
 export function selectNextThread() {
@@ -87,7 +94,7 @@ export function yieldToCall({ call }, previous) {
   const hasChanged = call && previous && (call.id !== previous.call?.id || call.state !== previous.call.state);
   const field = document.activeElement;
   const isWriting = field instanceof HTMLTextAreaElement && field.value && field.closest('main.thread');
-  if (hasChanged && !isWriting) selectThread('');
+  if (hasChanged && !isWriting) selectThread('', { afterRequest: true });
 }
 
 /** Follows the inbox for as long as the page is open. */
@@ -117,6 +124,7 @@ function update(current) {
   const [known, active] = [new Map([...threads, ...owned]), new Set(threads.keys())];
   const [isFirst, wasShown] = [!inbox.version, Boolean(selectedThread())];
   Object.assign(inbox, current);
+  store.takesConversations = current.accounts.length > 0;
   redraw();
   fill(threads, current.interactions, known);
   fill(owned, current.owned ?? [], known);
@@ -162,5 +170,5 @@ function remove(thread) {
   inform(say('thread_gone', { name: thread.name }));
   if (thread.row.id !== selectedId) return;
   guardTyping(false);
-  selectThread('');
+  selectThread('', { afterRequest: true });
 }

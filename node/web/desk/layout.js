@@ -16,14 +16,14 @@ import { PhonePanel } from './phone-panel.js';
 import { RequiredFields, missingFields } from './required-fields.js';
 import { Offer, ScreenPop } from './screen-pop.js';
 import { Script } from './script.js';
-import { partyName, stageName, stageOf } from './stage.js';
+import { isTextOnly, partyName, stageName, stageOf } from './stage.js';
 import { hasFocus, store } from './store.js';
 import { ThreadDetails } from './thread-details.js';
 import { OverviewButton, OwnedList, ThreadList } from './thread-list.js';
 import { ThreadPanel } from './thread-panel.js';
 import { Tools } from './tools.js';
 import { Avatar, Facts, Icon, Lines, Panel, html, joined } from './ui.js';
-import { Note, Outcomes } from './wrap-up.js';
+import { CallSummary, Note, Outcomes } from './wrap-up.js';
 /** @import { Conversation } from './conversations.js' */
 /** @import { Desk } from './types.js' */
 
@@ -104,6 +104,7 @@ function Workspace(desk) {
 const Guidance = (desk, conversation) => servesCustomer(desk) && [
   conversation.call.state === 'wrap_up' && RequiredFields(desk),
   conversation.call.state === 'wrap_up' ? Outcomes(desk, conversation) : Script(desk),
+  conversation.call.state === 'wrap_up' && CallSummary(desk, conversation),
   Offer(desk, ANSWERED.includes(stageOf(desk))),
 ];
 
@@ -117,12 +118,14 @@ const FollowUp = (desk, conversation) => [
 ];
 
 /** @param {Desk} desk */
-function Welcome({ name, state }) {
-  const hint = ['signed_out', 'paused', 'no_phone'].includes(state) ? state : 'ready';
+function Welcome(desk) {
+  const { name } = desk;
+  const state = isTextOnly(desk) ? 'text_only' : desk.state;
+  const hint = ['signed_out', 'paused', 'no_phone', 'text_only'].includes(state) ? state : 'ready';
   return html`
     <section id="welcome" class="panel">
       <div class="identity">
-        ${Avatar(name, undefined, state)}<div><h1>${name}</h1><p class="dim">${say(`hint_${hint}`)}</p></div>
+        ${Avatar(name, undefined, state === 'text_only' ? 'ready' : state)}<div><h1>${name}</h1><p class="dim">${say(`hint_${hint}`)}</p></div>
       </div>
     </section>`;
 }

@@ -12,6 +12,8 @@ import { Button, Icon, IconButton, html, joined } from './ui.js';
 const HTML_PROLOGUE = `<!doctype html><meta http-equiv="Content-Security-Policy" content="default-src 'none'"><base target="_blank">`;
 /** Printable ASCII without quotes and brackets, and without the punctuation that ends a sentence. */
 const LINK = /(\bhttps?:\/{2}[!#-&*-;=?-Z_a-z~]{0,2000}[\w/=#-])/;
+/** Bold and italic words, as the server formats them in a reply. */
+const EMPHASIS = /((?<![\w*/])\*\*[^\s*](?:[^*\n]*[^\s*])?\*\*(?![a-z\d*/])|(?<![\w/])_[^\s_](?:[^_\n]*[^\s_])?_(?![\w/]))/i;
 
 /** @param {MessageLog} log @param {Message} message */
 export function authorOf(log, { sender, author, author_name: authorName, third_party: isThirdParty, from, from_name: name }) {
@@ -23,10 +25,17 @@ export function authorOf(log, { sender, author, author_name: authorName, third_p
 export const sentAt = ({ at }) => joined(!isToday(at) && moment(at), timeOfDay(Date.parse(at)));
 
 /** @param {string} text */
-const Prose = (text) => text && html`
-  <p class="prose" dir="auto">
-    ${text.split(LINK).map((part, index) => (index % 2 ? html`<a href=${part} target="_blank" rel="noreferrer">${part}</a>` : part))}
-  </p>`;
+const Linked = (text) =>
+  text.split(LINK).map((part, index) => (index % 2 ? html`<a href=${part} target="_blank" rel="noreferrer">${part}</a>` : part));
+
+/** @param {string} text @returns {unknown[]} */
+const Emphasised = (text) => text.split(EMPHASIS).map((part, index) => {
+  if (index % 2 === 0) return Linked(part);
+  return part.startsWith('_') ? html`<i>${Emphasised(part.slice(1, -1))}</i>` : html`<b>${Emphasised(part.slice(2, -2))}</b>`;
+});
+
+/** @param {string} text */
+const Prose = (text, isFormatted = false) => text && html`<p class="prose" dir="auto">${(isFormatted ? Emphasised : Linked)(text)}</p>`;
 
 /** @param {{to?: string[], cc?: string[]}} message */
 export const recipientsOf = ({ to, cc }) =>
@@ -80,6 +89,7 @@ export class Bubble extends Component {
         ${controls?.header(message)}
         ${original && IconButton('download', say('download_original'), () => download(log.path, { id: original, name: `${log.row.id}-${seq}.eml` }))}
       </div>
+      ${message.subject && html`<strong class="subject" dir="auto">${say('case_subject')}: ${message.subject}</strong>`}
       ${forwarded && html`<small class="side-label">${Icon('lock')} ${say('side_thread')}</small>`}`;
   }
 
@@ -91,7 +101,7 @@ export class Bubble extends Component {
     return html`
       ${frame
         ? html`<iframe sandbox="allow-popups allow-popups-to-escape-sandbox" title=${say('show_html')} src=${frame} />`
-        : Prose(((!isUnfolded && newText) || text).trimEnd())}
+        : Prose(((!isUnfolded && newText) || text).trimEnd(), message.sender === 'agent' && Boolean(message.html))}
       ${signature && html`<small class="prose">${signature}</small>`}
       ${isUnfolded && parent && html`<blockquote>${Prose(parent.text)}</blockquote>`}
       <p class="row links small">

@@ -36,7 +36,7 @@ class Overview {
     const all = this.view === 'open'
       ? [...threads.values(), ...owned.values()].filter(({ isOffered }) => !isOffered).map(({ row, name }) => ({
         key: row.id, id: row.id, seen: row.messages, title: joined(name, row.subject), isRisky: Boolean(row.unanswered_at),
-        detail: joined(stateOf(row), row.unanswered_at && say('unanswered'), row.channel === 'chat' ? say('channel_chat') : row.address, row.queue),
+        detail: joined(stateOf(row), row.unanswered_at && say('unanswered'), row.channel === 'chat' ? say('channel_chat') : row.address, row.queue, ...row.labels),
       }))
       : (this.problems.result ?? []).map(({ interaction: id, seq, at, address, status, error }) => ({
         key: `${id} ${seq}`, id, seq, title: joined(address, say('message_number', { n: seq }), moment(at)),

@@ -48,7 +48,7 @@ export function RequiredFields(desk) {
     <form class="stack" onSubmit=${submitting(() => save(typed))}>
       ${inputs}
       <p class="row">
-        ${isEditable ? html`<button id="save-fields" class="main">${say('save_fields')}</button>` : say('required_no_customer')}
+        ${isEditable ? html`<button id="save-fields" class="main">${say('save')}</button>` : say('required_no_customer')}
         ${Button(say('skip_fields'), () => skip(desk.agent, typed), { id: 'skip-fields' })}
       </p>
     </form>`);

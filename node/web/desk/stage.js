@@ -2,6 +2,7 @@
 
 import { say } from '../say.js';
 import { untrackedCall } from './softphone.js';
+import { store } from './store.js';
 /** @import { Call, Desk, Stage } from './types.js' */
 
 /** @param {Desk} desk @returns {Stage} */
@@ -19,10 +20,14 @@ export function stageOf(desk) {
   return state === 'signed_out' || state === 'paused' || state === 'no_phone' ? state : 'ready';
 }
 
+/** Without a phone, the agent is still offered conversations. @param {Desk} desk */
+export const isTextOnly = (desk) => stageOf(desk) === 'no_phone' && store.takesConversations;
+
 /** The agent's state as displayed, which is more specific than the stage. @param {Desk} desk @returns {string} */
 export function stageName(desk) {
   const [{ call, state }, stage] = [desk, stageOf(desk)];
   if (stage === 'ready' && state === 'talking') return say('stage_chatting');
+  if (isTextOnly(desk)) return say('stage_text_only');
   // The agent's leg stays up for the busy or congestion tone.
   if (stage === 'dialling' && desk.unanswered?.call === call?.id) return say('not_connected');
   if (stage === 'consulting' && !call?.consult && call?.secrets.length && !desk.can.includes('call_complete')) return say('key_secret');

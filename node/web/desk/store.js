@@ -18,6 +18,10 @@ export const store = {
   /** When the page's state arrived, by this computer's clock. */
   receivedAt: 0,
   notice: { text: '', isError: false },
+  /** One of the agent's queues has a digital channel. */
+  takesConversations: false,
+  /** The nodes respond, but refuse to show state that may be stale. */
+  lacksQuorum: false,
 };
 
 /** @type {() => unknown} */
@@ -77,9 +81,11 @@ export function refresh() {
     isRefreshQueued = false;
     try {
       await load();
+      store.lacksQuorum = false;
     } catch (error) {
+      store.lacksQuorum = error instanceof Refused && error.code === 'SW0605';
       if (error instanceof Refused && error.status === 401) await loseToken(store.link.node);
-      else if (!(error instanceof Silent)) warn(describe(error));
+      else if (!(error instanceof Silent) && !store.lacksQuorum) warn(describe(error));
     }
   });
   return lastRefresh;

@@ -1,12 +1,13 @@
-// Conversation commands: pending, snooze, assign, transfer, merge, spam, close and resend.
+// Conversation commands: pending, snooze, assign, mention, label, transfer, merge, spam, close and resend.
 
 import { appointment, dayAfter, moment, say } from '../say.js';
 import { askTime, choose, confirm, openDialog, openForm } from './dialog.js';
 import { Entry } from './directory.js';
-import { findThread, focusThread, leaveThread, selectThread, selectedThread } from './inbox.js';
+import { findThread, focusThread, leaveThread, owned, selectThread, selectedThread, threads } from './inbox.js';
 import { hasFailed } from './message-log.js';
 import { attempt, focus, inform, now, redraw, store, warn } from './store.js';
 import { stateOf } from './thread-list.js';
+import { scrollToUnread } from './transcript.js';
 import { Empty, Field, Lines, SearchBox, Select, html, joined } from './ui.js';
 /** @import { Thread } from './thread.js' */
 /** @import { Desk, Destination, Interaction, Message } from './types.js' */
@@ -87,6 +88,27 @@ export async function assign(thread) {
   if (await thread.release('assign', { agent: target.to })) inform(say('assigned_to', { name: target.name }));
 }
 
+/** Adds a colleague to the unsent note. @param {Thread} thread */
+export async function mention(thread) {
+  const target = await chooseDestination(thread, say('mention'), ['agent']);
+  if (!target) return;
+  thread.remember({ note: `${thread.local.note.trimEnd()} @${target.to} `.trimStart() });
+  focus('thread-note');
+}
+
+/** @param {Thread} thread */
+export async function addLabel(thread) {
+  const known = new Set([...threads.values(), ...owned.values()].flatMap(({ row }) => row.labels));
+  let label = '';
+  const fields = () => [
+    Field('label', say('label'), label, (text) => (label = text), { list: 'labels', maxlength: 40, required: true, autofocus: true }),
+    html`<datalist id="labels">${[...known].sort().map((name) => html`<option value=${name} />`)}</datalist>`,
+  ];
+  const submit = () => store.link.write('POST', `${thread.path}/commands`, { type: 'label', add: [label] }, true);
+  await openForm(say('key_add_label'), say('add'), fields, submit, { owner: thread });
+  if (document.activeElement === document.body) focusThread({ afterRequest: true });
+}
+
 /** Moves this conversation's messages into another with the same customer. @param {Thread} thread */
 export async function merge(thread) {
   const query = new URLSearchParams({ state: 'all', related: thread.row.id, account: thread.row.account, limit: '50' });
@@ -103,11 +125,14 @@ export async function merge(thread) {
         </button>`)}
     </div>
     ${!rows.length && Empty('merge', say('merge_none'))}`, { owner: thread });
-  if (!target || !(await confirm(say('merge_question', { name: target.subject || target.address }), say('merge_thread')))) return;
+  if (!target) return;
+  const colleague = !target.closed_at && target.owner !== store.desk?.agent && (target.owner_name ?? target.owner);
+  const question = say(colleague ? 'merge_question_owned' : 'merge_question', { name: target.subject || target.address, colleague });
+  if (!(await confirm(question, say('merge_thread')))) return;
   await findThread(target.id)?.draft.flush();
   if (!(await thread.sendNote()) || !(await thread.release('merge', { into: target.id }))) return;
   inform(say('merged_into', { name: target.subject || target.address }));
-  selectThread(target.id, { afterRequest: true });
+  if (!colleague) selectThread(target.id, { afterRequest: true });
 }
 
 /** @param {Thread} thread */
@@ -125,8 +150,17 @@ async function ensureOutcome(thread) {
 
 /** @param {Thread} thread */
 export async function closeThread(thread) {
+  // A message that arrives during the questions below is still unseen, and the server refuses to close.
+  const { lastSeq, unreadMessages } = thread;
+  if (unreadMessages.length) {
+    const answer = await choose(say('close_unread'), [[say('unread_below'), 'show'], [say('close_anyway'), 'close']], { owner: thread });
+    if (answer === 'show') scrollToUnread(unreadMessages);
+    if (answer !== 'close') return false;
+  }
   if (thread.acceptsReply && thread.hasDraft && !(await confirm(say('unsent_draft'), say('close_thread')))) return false;
-  return (await ensureOutcome(thread)) && thread.release('close', { outcome: thread.local.outcome || null, note: thread.local.note });
+  // A closing note notifies nobody.
+  if (!(await ensureOutcome(thread)) || (thread.mentions.length && !(await thread.sendNote()))) return false;
+  return thread.release('close', { outcome: thread.local.outcome || null, note: thread.local.note }, lastSeq);
 }
 
 /** Sends the reply, then parks or closes, unless the reply has failed or crossed an inbound message. @param {Thread} thread @param {'pending' | 'close'} next */

@@ -8,10 +8,10 @@ import { compose, senders } from './compose.js';
 import { choose, openForm } from './dialog.js';
 import { CRM_WINDOW, CustomerPanels } from './screen-pop.js';
 import { ThreadScript } from './script.js';
-import { redraw, store } from './store.js';
-import { closeThread, transfer } from './thread-actions.js';
+import { focus, redraw, store } from './store.js';
+import { addLabel, closeThread, mention, transfer } from './thread-actions.js';
 import { openTab } from './tools.js';
-import { Avatar, Button, Field, Icon, Panel, Select, html, joined, submitting, withValue } from './ui.js';
+import { Avatar, Button, Field, Icon, IconButton, Panel, Select, html, joined, submitting, withValue } from './ui.js';
 /** @import { Thread } from './thread.js' */
 /** @import { Case, CaseKind, Desk } from './types.js' */
 
@@ -55,7 +55,8 @@ function WrapUp(thread) {
     <textarea id="thread-note" rows="2" maxlength="500" aria-label=${say('internal_note')} placeholder=${say('internal_note')}
       value=${local.note} onInput=${withValue((note) => thread.remember({ note }))} />
     <p class="row">
-      ${Button(say('add_note'), () => thread.sendNote(), { id: 'thread-add-note' })}
+      ${Button(say('add_note'), () => [thread.sendNote(), focus('thread-note')], { id: 'thread-add-note' })}
+      ${IconButton('at-sign', say('mention'), () => mention(thread), 'thread-mention')}
       ${Button(say('key_case'), () => linkCase(thread), { id: 'thread-case' })}
       ${Button(say('key_transfer'), () => transfer(thread), { id: 'thread-transfer' })}
     </p>
@@ -88,8 +89,15 @@ function Identity(thread) {
         <span class="chip plain">${say('in_queue', { name: row.queue })}</span>
         <span class="chip plain">${say('waited', { time: clock(row.wait_ms) })}</span>
       </p>
+      <p id="thread-labels" class="row">
+        ${row.labels.map((label) => html`
+          <span key=${label} class="chip file">
+            ${label}${IconButton('x', say('remove_label', { label }), () => thread.command('label', { remove: [label] }))}
+          </span>`)}
+      </p>
       ${!thread.isOffered && html`
         <p class="row links">
+          ${Button(say('key_add_label'), () => addLabel(thread), { id: 'thread-label', tone: 'link' })}
           ${Button(say('key_find'), () => openTab('customers', 'customer-search'), { id: 'thread-find', tone: 'link' })}
           ${canEmail && Button(say('reply_by_email'), () => compose('email'), { tone: 'link' })}
           ${context?.pop && html`<a href=${context.pop} target=${CRM_WINDOW}>${say('open_customer')} ${Icon('external-link')}</a>`}

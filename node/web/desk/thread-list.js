@@ -62,6 +62,7 @@ function Item(desk, thread) {
           </span>
           ${row.snoozed_until && html`<small>${stateOf(row)}</small>`}
           ${row.reopened !== row.state && Reason(row)}
+          ${row.labels.length > 0 && html`<span class="row">${row.labels.map((label) => html`<span class="chip plain">${label}</span>`)}</span>`}
         </span>
       </button>
       ${isOffered && Button(say('accept'), () => accept(thread), { tone: 'go', key: thread === offeredThread() ? 'A' : undefined })}

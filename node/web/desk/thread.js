@@ -87,6 +87,12 @@ export class Thread extends MessageLog {
     return { ...(this.defaults && { ...toCustomer(this, true), quote: true }), ...(this.draft.value ?? this.#early) };
   }
 
+  /** The colleagues that the unsent note names as `@id`. */
+  get mentions() {
+    const words = this.local.note.split(/\s+/).map((word) => word.replace(/[,.:;!?]+$/, ''));
+    return this.context?.targets.filter(({ kind, to }) => kind === 'agent' && words.includes(`@${to}`)).map(({ to }) => to) ?? [];
+  }
+
   get hasDraft() {
     const { text, attachments, forward } = this.reply;
     return Boolean(text.trim() || attachments.length || forward);
@@ -203,18 +209,19 @@ export class Thread extends MessageLog {
     // Storing the reply deletes the draft on the server.
     this.draft.value = blank();
     this.draft.markSaved();
-    return this.#enqueue({ ...reply, ...recipients, ...(reply.forward && { quote: false }), id: newId(), note: false });
+    return this.#enqueue({ ...reply, ...recipients, ...(reply.forward && { quote: false }), id: newId(), note: false, formatted: this.row.channel === 'email' });
   }
 
   /** False if the note was rejected. */
   async sendNote() {
-    const text = this.local.note.trim();
+    const [text, { mentions }] = [this.local.note.trim(), this];
     this.local.note = '';
-    return !text || Boolean(await this.#enqueue({ id: newId(), text, attachments: [], note: true }));
+    return !text || Boolean(await this.#enqueue({ id: newId(), text, attachments: [], note: true, mentions }));
   }
 
   /** @param {Reply} reply */
   #enqueue(reply) {
+    if (store.notice.isError) warn('');
     this.remember({ outbox: [...this.local.outbox, reply] });
     return this.#sendInOrder(reply);
   }
@@ -243,7 +250,7 @@ export class Thread extends MessageLog {
         return message;
       } catch (error) {
         if (error instanceof Refused && !error.isTransient) {
-          warn(say('reply_failed', { name: this.name, why: error.message }));
+          warn(say(reply.note ? 'note_failed' : 'reply_failed', { name: this.name, why: error.message }));
           this.#restore(reply);
           return null;
         }
@@ -254,6 +261,7 @@ export class Thread extends MessageLog {
 
   /** Puts rejected input back into its field, but never into an e-mail that may have other recipients. @param {Reply} reply */
   #restore({ id, note, ...rejected }) {
+    delete rejected.formatted;
     const { text, attachments } = this.reply;
     if (note) this.local.note = joinLines(rejected.text, this.local.note);
     else if (rejected.to && this.hasDraft) recover(id, rejected);
@@ -274,7 +282,7 @@ export class Thread extends MessageLog {
   }
 
   /** Runs a command that takes the conversation out of the inbox. True on success. @param {string} type @param {object} fields */
-  async release(type, fields = {}) {
+  async release(type, fields = {}, seen = this.seen) {
     if (this.isReleasing) return false;
     if (this.local.outbox.length || this.uploads) {
       warn(say('still_sending'));
@@ -282,7 +290,7 @@ export class Thread extends MessageLog {
     }
     this.isReleasing = true;
     await this.draft.flush();
-    this.isReleasing = await this.command(type, fields);
+    this.isReleasing = await this.command(type, fields, seen);
     return this.isReleasing;
   }
 

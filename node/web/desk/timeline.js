@@ -5,6 +5,7 @@ import { selected } from './conversations.js';
 import { CHANNEL_ICONS } from './inbox.js';
 import { Search } from './search.js';
 import { store } from './store.js';
+import { SummaryText } from './summary.js';
 import { stateOf } from './thread-list.js';
 import { Button, Failure, Icon, Lines, Panel, html, joined } from './ui.js';
 import { viewConversation } from './viewer.js';
@@ -58,10 +59,10 @@ export const ConversationLink = ({ id, channel, subject }, ...details) => html`
     </button>
   </li>`;
 
-/** @param {Interaction} row */
-const PastConversation = (row) => ConversationLink(row,
+/** @param {Interaction} row @param {Contact} [contact] */
+const PastConversation = (row, contact) => ConversationLink(row,
   joined(moment(row.started_at), row.agent_name ?? row.agent ?? row.owner_name ?? row.owner ?? row.queue, stateOf(row), row.outcome),
-  joined(row.script, row.note));
+  joined(row.script, row.note), SummaryText(contact?.summary, false));
 
 /** @param {Desk} desk @param {Thread} [thread] */
 export function Timeline(desk, thread) {
@@ -71,7 +72,7 @@ export function Timeline(desk, thread) {
   const rows = all.filter(({ client }) => thread || !client || client === desk.call?.client?.name);
   const contacts = desk.card?.contacts.filter(({ id }) => id !== thread?.row.id && !rows.some((row) => row.id === id)) ?? [];
   const entries = [
-    ...rows.map((row) => ({ at: row.started_at, item: PastConversation(row) })),
+    ...rows.map((row) => ({ at: row.started_at, item: PastConversation(row, desk.card?.contacts.find(({ id }) => id === row.id)) })),
     ...contacts.map((contact) => ({ at: contact.at, item: PastContact(desk, contact) })),
   ].sort((a, b) => b.at.localeCompare(a.at));
   return Boolean(entries.length || next || pages?.error) && Panel('contacts', say('contacts'), html`
@@ -91,6 +92,7 @@ function PastContact(desk, contact) {
       ${Lines(
         joined(origin, contact.outcome?.replaceAll('/', ' / ') ?? ending),
         joined(displayName(desk, contact.agent) ?? contact.queue, duration && clock(duration), contact.script, contact.note),
+        SummaryText(contact.summary, contact.agent === desk.agent),
       )}
       <small class="dim">${moment(contact.at)}</small>
     </li>`;

@@ -1,6 +1,7 @@
 // A conversation's messages. Chats stay scrolled to their end; an e-mail or fax opens at the top of its latest message.
 
-import { dayAfter, language, say } from '../say.js';
+import { current } from '../language.js';
+import { dayAfter, say } from '../say.js';
 import { h } from '../vendor/preact.js';
 import { Bubble, authorOf } from './message.js';
 import { hasFailed } from './message-log.js';
@@ -8,7 +9,7 @@ import { Button, Failure, html } from './ui.js';
 /** @import { MessageLog } from './message-log.js' */
 /** @import { MessageControls } from './types.js' */
 
-const FIRST_LINES_PX = 60;
+const FIRST_LINES_PX = 200;
 
 /** The last automatic scroll of each transcript. @type {WeakMap<Element, {seq: number, target: number, size: string, isPinned: boolean}>} */
 const anchors = new WeakMap();
@@ -36,10 +37,10 @@ function scrollToLatest(log, list) {
 /** @param {{seq: number}} message */
 const bubbleOf = ({ seq }) => document.querySelector(`#transcript [data-seq="${seq}"]`);
 
-/** True until the workspace shows a message's first lines. @param {{seq: number}} message */
+/** True until the workspace shows a short message whole, or the first lines of a long one. @param {{seq: number}} message */
 export function isBelowView(message) {
   const [bubble, list] = [bubbleOf(message), document.getElementById('transcript')].map((element) => element?.getBoundingClientRect());
-  return !bubble || !list || bubble.top + Math.min(bubble.height / 2, FIRST_LINES_PX) > list.bottom;
+  return !bubble || !list || bubble.top + Math.min(bubble.height, FIRST_LINES_PX, list.height / 2) > list.bottom + 1;
 }
 
 /** @param {{seq: number}[]} messages */
@@ -48,10 +49,13 @@ export function scrollToUnread(messages) {
   if (first) bubbleOf(first)?.scrollIntoView({ block: 'nearest' });
 }
 
-/** Input shows that the agent has taken over; the browser changes the scroll position too. @param {{currentTarget: Element}} event */
-function unpin({ currentTarget: list }) {
+/**
+ * Input shows that the agent has taken over; the browser changes the scroll position too. Shortcuts do not scroll.
+ * @param {{currentTarget: Element, key?: string}} event
+ */
+function unpin({ currentTarget: list, key }) {
   const anchor = anchors.get(list);
-  if (anchor) anchor.isPinned = false;
+  if (anchor && (!key || /^( |Arrow.*|Page.*|Home|End|Tab)$/.test(key))) anchor.isPinned = false;
 }
 
 /**
@@ -60,7 +64,7 @@ function unpin({ currentTarget: list }) {
  */
 export function Transcript(id, log, controls, footer) {
   const isMail = ['email', 'fax'].includes(log.row.channel);
-  const version = [language, dayAfter(Date.now(), 0), log.earlier, controls?.version].join();
+  const version = [current.code, dayAfter(Date.now(), 0), log.earlier, controls?.version].join();
   /** A new function is called after every render; a dialog has no layout until then. @param {HTMLElement | null} list */
   const ref = (list) => {
     if (isMail) queueMicrotask(() => scrollToLatest(log, list));

@@ -18,6 +18,7 @@ export type Product = api.DeskProduct;
 export type Faq = api.Faq;
 export type CustomerRecord = api.DeskRecord;
 export type Contact = api.DeskContact;
+export type Summary = api.ContactSummary;
 export type Case = api.Case;
 export type Station = api.Station;
 export type Slot = api.AppointmentSlot;
@@ -39,7 +40,7 @@ export type SipAccount = api.DeskPhone;
 export type StoredDraft = api.ConversationDraft;
 export type Addressing = Pick<StoredDraft, 'to' | 'cc' | 'reply_to' | 'forward'>;
 export type ReplyDraft = Pick<api.NewConversationMessage, 'text' | 'attachments'> & Partial<Addressing & { quote: boolean }>;
-export type Reply = ReplyDraft & { id: string; note: boolean };
+export type Reply = ReplyDraft & { id: string; note: boolean; formatted?: boolean; mentions?: string[] };
 export type Problem = api.MessageProblem;
 export type BulkResult = api.ConversationBulkResult;
 /** The buttons in a message. `version` changes whenever they do. */

@@ -1,5 +1,7 @@
 // Shared components. Interpolated values become text nodes or attributes, never markup.
 
+import { current, selectLanguage } from '../language.js';
+import { navigationLinks } from '../navigation.js';
 import { say } from '../say.js';
 import htm from '../vendor/htm.js';
 import icons from '../vendor/lucide.js';
@@ -54,6 +56,20 @@ export const Notice = ({ text, isError }, dismiss) => html`
         ${isError && Icon('triangle-alert')}<span>${text}</span>${IconButton('x', say('key_dismiss'), dismiss)}
       </p>`}
   </div>`;
+
+/** The brand, and the links to the role's pages. @param {string} role */
+export const Navigation = (role) => html`
+  <span class="brand">Strowger</span>
+  <nav aria-label=${say('navigation')}>
+    ${navigationLinks(role).map(({ label, attributes }) => html`<a ...${attributes}>${label}</a>`)}
+  </nav>`;
+
+/** @param {() => unknown} redraw Runs after a change, and after a failure resets the selection. @param {{node: string}} link */
+export const LanguageSelect = (redraw, link) => html`
+  <select id="language" aria-label=${say('language')} value=${current.code}
+    onChange=${withValue((code) => selectLanguage(code, link.node).then(redraw, redraw))}>
+    ${Object.entries(current.names).map(([code, name]) => html`<option value=${code} lang=${code}>${name}</option>`)}
+  </select>`;
 
 /** A titled card. @param {string} id @param {string} title @param {unknown} body @param {unknown} [aside] */
 export const Panel = (id, title, body, aside) => html`

@@ -5,6 +5,7 @@ import { openDialog } from './dialog.js';
 import { findThread, selectThread } from './inbox.js';
 import { MessageLog } from './message-log.js';
 import { attempt, store } from './store.js';
+import { SummaryText, summaryOf } from './summary.js';
 import { stateOf } from './thread-list.js';
 import { Transcript } from './transcript.js';
 import { Button, html, joined } from './ui.js';
@@ -34,6 +35,7 @@ async function show(log) {
       </span>
       ${(mayReopen || findThread(row.id)) && Button(say(mayReopen ? 'reopen' : 'open_thread'), () => close(true), { id: 'viewer-open' })}
     </p>
+    ${row.closed_at && SummaryText(summaryOf(log, row.id), row.agent === store.desk?.agent)}
     ${Transcript('viewer', log)}`, { outlivesCall: true });
   if (opens && (!mayReopen || (await attempt(() => store.link.write('POST', `${path}/commands`, { type: 'resume' }, true))))) {
     selectThread(row.id, { afterRequest: true });

@@ -5,6 +5,7 @@ import { draftOf } from './case-draft.js';
 import { selected } from './conversations.js';
 import { missingFields } from './required-fields.js';
 import { hasFocus, redraw, send, warn } from './store.js';
+import { SummaryText, summaryOf } from './summary.js';
 import { Button, Key, Panel, SaveStatus, digit, html, joined, withValue } from './ui.js';
 /** @import { Conversation } from './conversations.js' */
 /** @import { Desk } from './types.js' */
@@ -65,6 +66,16 @@ export function Outcomes(desk, { outcomePath: path }) {
         Button(children.length ? `${name} …` : outcomeLabel(name), () => selectOutcome(desk, index), { key: digit(index) }))}
       ${path.length > 0 && Button(say('back'), () => leaveOutcomeGroup(desk), { key: 'Esc' })}
     </div>`);
+}
+
+/** The agent decides: a suggested outcome is only a button. @param {Desk} desk @param {Conversation} conversation */
+export function CallSummary(desk, conversation) {
+  const summary = summaryOf(conversation, conversation.call.id);
+  const outcome = summary?.outcome;
+  return summary && Panel('summary', say('summary'), [
+    SummaryText(summary, true),
+    outcome && Button(say('summary_outcome', { outcome: outcome.replaceAll('/', ' / ') }), () => finish(desk, outcome), { id: 'suggested-outcome' }),
+  ]);
 }
 
 /** A note stays with its call until the agent leaves the field, even if the next call arrives. @param {Desk} desk */

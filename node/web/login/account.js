@@ -1,5 +1,6 @@
 // The account page: links for the user's role, password, TOTP, hot desking PIN and logout.
 
+import { fillNavigation } from '../navigation.js';
 import { Problem, announce, element, field, newPassword, onSubmit, request, translate, translatePage } from './forms.js';
 
 /** Pixels per QR module, and the quiet zone in modules. */
@@ -44,12 +45,8 @@ async function refresh() {
   element('command').textContent = `strowger login ${url}${hasPassword ? ` --user ${name}` : ''}`;
   badge('totp-state', user?.totp ? 'on' : 'off');
   badge('pin-state', user?.pin ?? 'unset');
+  fillNavigation(element('pages'), role);
   show({
-    portal: role === 'user',
-    desktop: role === 'agent',
-    wallboard: !hasPhone,
-    reports: !hasPhone,
-    reviews: !['reader', 'user'].includes(role),
     'password-card': hasPassword,
     'totp-card': hasPassword,
     'totp-begin': !user?.totp && !secret,

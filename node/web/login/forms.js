@@ -1,9 +1,10 @@
 // Translation, requests and form handling for the login, invitation and account pages.
 
-import { texts } from './texts.js';
+import { current } from '../language.js';
+import { fillLanguages } from '../navigation.js';
 
 const REQUEST_TIMEOUT_MS = 30_000;
-const isChinese = (localStorage.getItem('language') ?? navigator.language).startsWith('zh');
+const texts = current.login;
 
 /** An error whose code selects a translated message. */
 export class Problem extends Error {
@@ -16,7 +17,7 @@ export class Problem extends Error {
 
 /** @param {string} key @param {string} [value] replaces `{}` */
 export function translate(key, value = '') {
-  return texts[key][isChinese ? 1 : 0].replace('{}', () => value);
+  return texts[key].replace('{}', () => value);
 }
 
 /** @param {string} id */
@@ -25,18 +26,14 @@ export const element = (id) => /** @type {HTMLElement} */ (document.getElementBy
 /** @param {string} id */
 export const field = (id) => /** @type {HTMLInputElement} */ (element(id));
 
-/** Translates the page, and enables the language button. */
+/** Translates the page, and fills the language selector. */
 export function translatePage() {
-  document.documentElement.lang = isChinese ? 'zh-CN' : 'en';
+  document.documentElement.lang = current.code;
   for (const node of document.querySelectorAll('[data-text]')) {
     node.textContent = translate(node.getAttribute('data-text') ?? '');
   }
   document.title += ' – Strowger';
-  element('language').lang = isChinese ? 'en' : 'zh-CN';
-  element('language').onclick = () => {
-    localStorage.setItem('language', isChinese ? 'en' : 'zh');
-    location.reload();
-  };
+  fillLanguages(/** @type {HTMLSelectElement} */ (element('language')));
 }
 
 /** @param {string} method @param {string} path @param {object} [body] */

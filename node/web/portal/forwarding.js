@@ -42,7 +42,7 @@ class Edits {
       refresh();
     };
     return Panel(this.id, say(this.id), html`
-      <form class="stack" onSubmit=${submitting(save)}>${fields}<p><button class="main">${say('portal_save')}</button></p></form>`);
+      <form class="stack" onSubmit=${submitting(save)}>${fields}<p><button class="main">${say('save')}</button></p></form>`);
   }
 }
 

@@ -1,8 +1,8 @@
 // The review list with its filters, and the score overview.
 
 import { Button, Empty, Field, Icon, Lines, Panel, Select, html, joined, submitting } from '../desk/ui.js';
-import { clock, moment, say } from '../say.js';
-import { filters, isReviewer, navigate, percent, redraw, refresh, send, setFilter, store } from './store.js';
+import { clock, moment, percent, say } from '../say.js';
+import { filters, isReviewer, navigate, redraw, refresh, send, setFilter, store } from './store.js';
 /** @import { Grade, Summary } from './types.js' */
 
 const PUBLISHED = ['scored', 'disputed', 'acknowledged'];
@@ -110,7 +110,7 @@ function Groups(by) {
   const label = (/** @type {string} */ name, /** @type {string} */ title) =>
     (by === 'criterion' ? titles.get(name) ?? name : Button(title, () => setFilter(by, name), { tone: 'link' }));
   return Panel(`by-${by}`, say(`qa_by_${by}`), html`
-    <table>
+    <table tabindex="0">
       <thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead>
       <tbody>
         ${[...store.scores[by]].sort((a, b) => a.score_permille - b.score_permille).map((group) => html`

@@ -1,10 +1,10 @@
 // The scorecard: as a form, as a result, and as the comparison of a closed calibration.
 
 import { Button, Facts, Lines, Panel, html, joined, submitting } from '../desk/ui.js';
-import { moment, say } from '../say.js';
+import { moment, percent, say } from '../say.js';
 import { TextArea } from './comments.js';
 import { ScoreChip } from './list.js';
-import { isReviewer, percent, send, setDraft, store } from './store.js';
+import { isReviewer, send, setDraft, store } from './store.js';
 /** @import { Answers, Calibration, Criterion, Draft, Evaluation, Form, Grade, Review } from './types.js' */
 
 /** Divisible by every scale, so that the preview rounds as the server does. */
@@ -15,7 +15,7 @@ export function Scorecard(review) {
   const latest = review.evaluations.at(-1);
   if (review.calibration) return Comparison(review, review.calibration);
   if (latest && !store.draft) return Result(review, latest);
-  return Editor(review, store.draft ?? { answers: {}, feedback: '', revise: false });
+  return Editor(review, store.draft ?? { answers: Object.fromEntries(review.draft.map(({ criterion, rating }) => [criterion, rating])), feedback: '', revise: false });
 }
 
 /** The score of the ratings so far. @param {Form} form @param {Answers} answers @returns {Grade} */
@@ -54,7 +54,7 @@ const Question = ({ title, help, weight, critical }) =>
   Lines(title, joined(weight && say('qa_weight', { n: weight }), critical && say('qa_critical'), help));
 
 /** @param {Review} review @param {Draft} draft */
-function Editor({ id, form, evaluations }, draft) {
+function Editor({ id, form, evaluations, draft: generated }, draft) {
   const submit = () => send('POST', `/${id}/evaluations`, draft, () => setDraft(id, null));
   const Option = (/** @type {Criterion} */ criterion, /** @type {number | null} */ rating) => html`
     <label>
@@ -64,6 +64,7 @@ function Editor({ id, form, evaluations }, draft) {
     </label>`;
   return Panel('scorecard', form.title, html`
     <form class="stack" onSubmit=${submitting(submit)}>
+      ${generated.length > 0 && html`<p id="generated" class="callout consult">${say('qa_generated')}</p>`}
       ${form.criteria.map((criterion) => html`
         <div class="criterion" role="radiogroup" aria-label=${criterion.title}>
           ${Question(criterion)}
@@ -71,6 +72,7 @@ function Editor({ id, form, evaluations }, draft) {
             ${Array.from({ length: criterion.scale + 1 }, (_, rating) => Option(criterion, rating))}
             ${criterion.optional && Option(criterion, null)}
           </div>
+          ${generated.map(({ criterion: name, quote }) => name === criterion.name && html`<q class="summary small">${quote}</q>`)}
         </div>`)}
       ${TextArea('feedback', say('qa_feedback'), draft.feedback, (feedback) => setDraft(id, { ...draft, feedback }))}
       ${Total(form, preview(form, draft.answers))}

@@ -45,9 +45,6 @@ export const filters = () => new URLSearchParams(location.search);
 const openId = () => location.pathname.split('/')[2] ?? '';
 const draftKey = (id = openId()) => `draft ${store.user.name} ${id}`;
 
-/** @param {number | null} permille */
-export const percent = (permille) => (permille === null ? '–' : `${permille / 10}%`);
-
 /** @param {Partial<typeof store>} changes */
 export function redraw(changes = {}) {
   Object.assign(store, changes);

@@ -41,9 +41,11 @@ function commentOn(anchor) {
 }
 
 /** @param {Review} review @param {Message} message */
-const Bubble = (review, { seq, at, sender, author, text, attachments }) => html`
+const Bubble = (review, { seq, at, sender, author, subject, text, attachments, forwarded, third_party: isThirdParty, from, to }) => html`
   <div key=${seq} id="message-${seq}" class="bubble ${sender}" tabindex="-1">
-    <small>${joined(`#${seq}`, say(`qa_${sender}`), author, moment(at))}</small>
+    <small>${joined(`#${seq}`, isThirdParty ? from : say(`qa_${sender}`), author, moment(at))}</small>
+    ${forwarded && html`<small>${Icon('lock')} ${joined(say('side_thread'), ...to)}</small>`}
+    ${subject && html`<strong>${subject}</strong>`}
     <p class="prose">${text}</p>
     ${attachments.map(({ name }) => html`<small>${Icon('paperclip')} ${name}</small>`)}
     ${review.comments.map((comment) => comment.message === seq && html`<p class="callout note prose">${comment.text}</p>`)}

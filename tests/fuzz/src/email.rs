@@ -49,7 +49,9 @@ pub fn message(input: &[u8]) {
 }
 
 fn decode(raw: &[u8]) -> Result<(Body, Vec<File>), String> {
-    let (header, body) = mime::split(raw)?;
+    let raw = mime::normalise_line_ends(raw);
+    let (header, body) = mime::split(&raw)?;
+    assert!(mime::header(&raw).is_ok());
     let content = mime::decode(&header, body);
     assert!(content.notices.len() <= limits::NOTICES);
     Ok((content.body, content.files))

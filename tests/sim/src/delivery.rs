@@ -13,7 +13,9 @@
 use std::collections::BTreeMap;
 
 use strowger_model::command::{Command, CrmChange, Reply, TaskChange, TaskReply};
-use strowger_model::conversation::{ConversationAction, ConversationChange as Change, Medium, MessageId, read};
+use strowger_model::conversation::{
+    ConversationAction, ConversationChange as Change, Medium, MessageId, MessageSender, read,
+};
 use strowger_model::crm::Record;
 use strowger_model::ids::{InteractionId, TaskId};
 use strowger_model::outbound::task::{TaskState, read_task};
@@ -103,6 +105,7 @@ impl World {
         match change {
             Change::Receive(new) => return Some((&new.content.text, Item::Inbound(id))),
             Change::Start(new) => return Some((&new.content.text, Item::Outbound(id))),
+            Change::Act { action: ConversationAction::Send { sender: MessageSender::Note(_), .. }, .. } => {}
             Change::Act { action: ConversationAction::Send { content, .. }, .. } => {
                 return Some((&content.text, Item::Outbound(id)));
             }

@@ -98,7 +98,7 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
         customers::site::extend(&mut site, plan, version);
     }
     if plan.channels && level >= channels::LEVEL {
-        channels::extend(&mut site);
+        channels::extend(&mut site, level);
         customers::site::add_predictive_campaign(&mut site);
     }
     if plan.customers > 0 && level >= 3 {

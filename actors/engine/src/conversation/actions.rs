@@ -4,7 +4,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
     CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationPhase, ConversationReply,
-    ConversationRow, Medium, MessageContent, MessageId, MessageSender, MessageStatus, read,
+    ConversationRow, Medium, MessageContent, MessageId, MessageSender, MessageStatus, NoticeCause, read,
 };
 use strowger_model::crm::case::{CaseChange, NewCase, read_case};
 use strowger_model::crm::customer::read_customer;
@@ -73,6 +73,8 @@ impl Engine {
             }
             Change::AbortUpload(id) => self.abort_upload(rows, id),
             Change::Presence(changes) => self.record_presence(rows, &tenant, changes),
+            Change::SaveComposeDraft(agent, draft) => self.save_compose_draft(rows, (tenant, agent), *draft)?,
+            Change::DismissNotice(agent, id) => self.dismiss_notice(&(tenant, agent), id),
         }
         Ok(reply)
     }
@@ -139,6 +141,8 @@ impl Engine {
             Action::Assign(to) => self.assign_owner(rows, row, to)?,
             Action::Merge(into) => self.merge_conversation(rows, row, into, agent)?,
             Action::Spam => self.mark_spam(rows, row, agent),
+            Action::Pick => self.pick_conversation(rows, row, agent)?,
+            Action::Label { add, remove } => self.label_conversation(row, add, &remove)?,
             Action::Script(name, answers) => self.answer_script(row, name, answers)?,
             Action::Leave => self.leave_conversation(rows, row),
             Action::Rate(score @ 1..=5) if row.survey_pending => self.score_conversation(rows, row, score),
@@ -170,8 +174,8 @@ impl Engine {
             Action::Retry(_) | Action::Readdress { .. } | Action::Dismiss(_) => is_owner || row.agents.contains(agent),
             Action::Close { .. } | Action::Resume | Action::Assign(_) if was_last => true,
             Action::Spam => was_last || row.is_held_by(agent),
-            // The merge checks both conversations.
-            Action::Merge(_) => true,
+            // These have their own checks.
+            Action::Merge(_) | Action::Pick => true,
             // An autosave may arrive just after a close, transfer or sign-out.
             Action::Draft(_) if self.has_level(3) && is_last => true,
             Action::ToAgent(to) if was_last => to == agent,
@@ -220,7 +224,11 @@ impl Engine {
             _ => {}
         }
         let holder = sender.author().map(AgentId::from).filter(|agent| row.is_held_by(agent));
+        self.check_mentions(row, &content.mentions)?;
         let sent = self.append_message(rows, row, sender, content)?;
+        for agent in &sent.content.mentions {
+            self.notify_agent(row, agent, NoticeCause::Mention, sent.sender.author().unwrap_or_default());
+        }
         if let Some(key) = dedup {
             self.put_alias(rows, &reply_alias(row, &key), sent.id);
         }
@@ -321,6 +329,23 @@ impl Engine {
         // The next agent owes a reply, so the idle timeout must not close it.
         row.unanswered_since.get_or_insert(self.state.meta.now);
         self.conversation_event("interaction.transferred", row, [("to", Value::from(to))]);
+    }
+
+    fn label_conversation(
+        &mut self,
+        row: &mut ConversationRow,
+        add: Vec<String>,
+        remove: &[String],
+    ) -> Result<(), Rejection> {
+        let before = row.labels.len();
+        row.labels.retain(|label| !remove.contains(label));
+        row.labels.extend(add);
+        let max = limits::CONVERSATION_LABELS;
+        if row.labels.len() > before.max(max) {
+            return Err(Rejection::Conflict(format!("{} can have {max} labels; remove one first", row.id)));
+        }
+        self.conversation_event("interaction.updated", row, []);
+        Ok(())
     }
 
     fn link_conversation(
@@ -500,7 +525,7 @@ fn detect_retry(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>,
         Action::Send { dedup, .. } => {
             return read::resolve_alias(rows, &reply_alias(row, dedup.as_ref()?));
         }
-        Action::Accept => is_same_agent && row.is_active(),
+        Action::Accept | Action::Pick => is_same_agent && row.is_active(),
         Action::Assign(to) if row.is_parked() => row.owner_id() == Some(to),
         Action::ToAgent(to) | Action::Assign(to) => {
             row.is_active() && row.agent.as_ref() == Some(to) || row.is_assigned() && row.owner_id() == Some(to)

@@ -1,5 +1,6 @@
-//! Changes of ownership: assignment to a colleague, resumption, and spam.
+//! Changes of ownership: assignment to a colleague, picking, resumption, and spam.
 
+use strowger_model::acd::agent::AgentActivity;
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{CloseReason, ConversationPhase, ConversationRow, ReopenCause};
 use strowger_model::ids::AgentId;
@@ -88,6 +89,26 @@ impl Engine {
         row.survey_pending = false;
         self.claim_conversation(rows, row, agent.clone());
         Ok(())
+    }
+
+    /// Gives a waiting conversation to the acting agent, even above their capacity.
+    pub(crate) fn pick_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        let refuse = |reason: &str| Rejection::Conflict(format!("cannot pick {}: {reason}", row.id));
+        let id = agent.ok_or_else(|| refuse("only an agent can; assign it instead"))?;
+        if let Some(reason) = self.pick_rejection(row, id) {
+            return Err(refuse(reason));
+        }
+        let key = (row.tenant.clone(), id.clone());
+        if row.is_blocking() && self.known_agent(&key)?.activity != AgentActivity::Idle {
+            return Err(refuse("a live chat must wait until the call and its wrap-up have ended"));
+        }
+        self.check_inbox_connected(&key, row)?;
+        self.resume_conversation(rows, row, agent)
     }
 
     pub(crate) fn mark_spam(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow, agent: Option<&AgentId>) {

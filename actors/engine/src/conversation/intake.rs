@@ -240,6 +240,7 @@ impl Engine {
             priority: 0,
             merged_into: None,
             merged: Default::default(),
+            labels: BTreeSet::new(),
             counts: Default::default(),
             customer: None,
             tier: None,

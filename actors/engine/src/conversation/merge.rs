@@ -7,7 +7,7 @@ use std::mem::take;
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
     CloseReason, ConversationPhase, ConversationRow, Medium, Message, MessageContent, MessageId, MessageStatus,
-    ReopenCause, keys, read,
+    NoticeCause, ReopenCause, keys, read,
 };
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::ownership::third_parties;
@@ -37,6 +37,11 @@ impl Engine {
         check_same_person(rows, source, &target).map_err(rejection)?;
         let messages = movable_messages(rows, source, &target).map_err(rejection)?;
         let draft = merged_draft(rows, source, &target).map_err(rejection)?;
+        let is_colleagues =
+            target.closed().is_none() && agent.zip(target.owner_id()).is_some_and(|(by, owner)| by != owner);
+        if draft.is_some() && is_colleagues && self.has_level(4) {
+            return Err(rejection("its draft would end up in a colleague's reply; send or discard it"));
+        }
 
         if let Some(draft) = draft {
             self.writer(rows).put(Table::ConversationDraft, &into.0.to_be_bytes(), &draft);
@@ -51,6 +56,7 @@ impl Engine {
                 self.save_conversation(rows, stub);
             }
         }
+        self.notify_owners(source, &target, agent);
         self.merge_counts(source, &mut target);
         absorb(&mut target, source);
         target.updated_at = self.state.meta.now;
@@ -93,6 +99,18 @@ impl Engine {
         }
     }
 
+    /// Tells the owners of both conversations, except the agent who merges them.
+    fn notify_owners(&mut self, source: &ConversationRow, target: &ConversationRow, agent: Option<&AgentId>) {
+        if !self.has_level(4) {
+            return;
+        }
+        let by = agent.map(ToString::to_string).or_else(|| self.state.batch.author.clone()).unwrap_or_default();
+        let owners = [source, target].into_iter().filter(|row| row.closed().is_none()).filter_map(|row| row.owner_id());
+        for owner in owners.filter(|owner| Some(*owner) != agent) {
+            self.notify_agent(target, owner, NoticeCause::Merge, &by);
+        }
+    }
+
     /// Carries the source's phase over to the target, so that pending work is not lost by merging into a parked or
     /// closed conversation.
     fn carry_over_phase(&mut self, rows: &mut dyn Rows, source: &ConversationRow, target: &mut ConversationRow) {
@@ -105,7 +123,12 @@ impl Engine {
             }
         }
         if let Some(agent) = source.agent.clone().filter(|_| source.is_active()) {
-            if !target.is_active() {
+            if self.has_level(4) && !is_closed && target.owner_id().is_some_and(|owner| *owner != agent) {
+                // The colleague keeps it. Only an unanswered message ends their snooze.
+                if target.is_parked() && source.awaiting_reply_since().is_some() {
+                    self.reopen_conversation(rows, target, Some(ReopenCause::Assigned));
+                }
+            } else if !target.is_active() {
                 target.survey_pending = false;
                 self.claim_conversation(rows, target, agent);
             }
@@ -283,6 +306,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
         (target.case, target.opened_case) = (source.case, source.opened_case);
     }
     target.script = target.script.take().or_else(|| source.script.clone());
+    target.labels.extend(source.labels.iter().cloned());
     target.priority = target.priority.max(source.priority);
     target.first_response_ms = target.first_response_ms.or(source.first_response_ms);
     if source.unanswered_since.is_some_and(|since| target.unanswered_since.is_none_or(|current| since < current)) {

@@ -12,6 +12,7 @@
 
 mod actions;
 mod addressing;
+mod agent_work;
 mod assignment;
 mod attachments;
 mod channel_pools;

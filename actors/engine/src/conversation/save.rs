@@ -14,6 +14,7 @@ use strowger_model::ids::{AccountId, AgentId, InteractionId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
+use strowger_model::quality::Contact;
 use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::Wake;
@@ -90,6 +91,9 @@ impl Engine {
             let mut writer = self.writer(rows);
             writer.put(Table::ClosedConversation, &keys::closed_key(id), &row);
             writer.put_bytes(Table::ConversationIndex, &keys::expiry_key(&row, at), Vec::new());
+            if old.is_some() {
+                self.queue_summary(rows, Contact::Conversation(id));
+            }
         } else {
             self.state.conversation_index.insert(&row);
             self.state.conversations.insert(row);

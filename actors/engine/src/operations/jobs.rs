@@ -20,8 +20,9 @@ impl Engine {
     pub(crate) fn change_jobs(&mut self, rows: &mut dyn Rows, queue: &QueueId, change: JobChange) -> Reply {
         let (jobs, is_retry) = match change {
             JobChange::Record(status) => {
-                // A case action without a row is done, and a late error must not queue it again.
-                if queue.row(&*rows, &status.job.item).map_or(queue.kind == JobKind::Case, |row| row.is_final()) {
+                // A case action or summary without a row is done, and a late error must not queue it again.
+                let is_row_only = matches!(queue.kind, JobKind::Case | JobKind::Summary);
+                if queue.row(&*rows, &status.job.item).map_or(is_row_only, |row| row.is_final()) {
                     return Reply::Refused(Rejection::Stale);
                 }
                 self.set_job_status(rows, queue, status);
@@ -101,7 +102,7 @@ impl Engine {
                 ];
                 self.case_event("case.action", &case, fields);
             }
-            JobKind::Webhook | JobKind::Report | JobKind::Archive | JobKind::Message => {}
+            JobKind::Webhook | JobKind::Report | JobKind::Archive | JobKind::Message | JobKind::Summary => {}
         }
         Some(())
     }

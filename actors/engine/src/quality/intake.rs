@@ -154,6 +154,9 @@ impl Engine {
             row.push_comment(by.clone(), self.state.meta.now, Some(position), text);
         }
         self.save_review(rows, &row);
+        if is_new {
+            self.queue_review_draft(rows, &row);
+        }
         self.review_event(if is_new { "review.opened" } else { "review.updated" }, &row);
         true
     }

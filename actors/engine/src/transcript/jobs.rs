@@ -96,6 +96,9 @@ impl Engine {
             TranscriptChange::Failed(reason) => row.error = Some(truncate_for_audit(reason)),
         }
         store_transcript(&mut self.writer(rows), &mut row, None);
+        if row.error.is_none() && !row.utterances.is_empty() && recording.variable.is_none() {
+            self.queue_summary(rows, Contact::Call(recording.call));
+        }
         if recording.training.is_none() {
             let fields = [
                 ("call", Value::from(recording.call.to_string())),

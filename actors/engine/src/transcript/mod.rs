@@ -1,3 +1,4 @@
 //! State transitions for transcripts.
 
 mod jobs;
+mod summaries;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::check_sizes;
-use super::{Attachment, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender};
+use super::{Attachment, ComposeDraft, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender};
 use crate::ids::{
     AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId, QueueName,
 };
@@ -181,6 +181,12 @@ pub enum ConversationAction {
     /// Moves its messages to this conversation, and closes it.
     Merge(InteractionId),
     Spam,
+    /// The acting agent takes it from its queue, without an offer.
+    Pick,
+    Label {
+        add: Vec<String>,
+        remove: Vec<String>,
+    },
 }
 
 /// A web chat participant, whose connection affects routing.
@@ -254,6 +260,10 @@ pub enum ConversationChange {
     AbortUpload(AttachmentId),
     /// Records who has connected (true) or disconnected. Unknown participants are ignored.
     Presence(Vec<(Participant, bool)>),
+    /// Saves an agent's new message; a blank one deletes the draft.
+    SaveComposeDraft(AgentId, Box<ComposeDraft>),
+    /// Removes an agent's notices about a conversation.
+    DismissNotice(AgentId, InteractionId),
 }
 
 impl ConversationChange {
@@ -287,6 +297,15 @@ impl ConversationChange {
             Self::Act { action: ConversationAction::Close { note, .. }, .. } => {
                 check_sizes(&[("bytes of note", note.len(), limits::NOTE_BYTES)])
             }
+            Self::Act { action: ConversationAction::Label { add, remove }, .. } => check_sizes(&[
+                ("labels", add.len().max(remove.len()), limits::CONVERSATION_LABELS),
+                (
+                    "characters of label",
+                    add.iter().map(|label| label.chars().count()).max().unwrap_or(0),
+                    limits::TAG_CHARACTERS,
+                ),
+            ]),
+            Self::SaveComposeDraft(_, draft) => draft.check(),
             Self::Cursor(_, key) | Self::Receipt { part: key, .. } => check_keys(0, std::iter::once(key)),
             Self::Settle(_, _, SendResult::Sent(parts)) | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
                 check_keys(parts.len(), parts.iter())
@@ -309,7 +328,12 @@ impl ConversationChange {
                 ("bytes of media type", file.media_type.len(), limits::LABEL_BYTES),
                 ("bytes of attachment", usize::try_from(file.bytes).unwrap_or(usize::MAX), limits::ATTACHMENT_BYTES),
             ]),
-            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) | Self::Sms(_) | Self::AbortUpload(_) => Ok(()),
+            Self::Act { .. }
+            | Self::Claim { .. }
+            | Self::Settle(..)
+            | Self::Sms(_)
+            | Self::AbortUpload(_)
+            | Self::DismissNotice(..) => Ok(()),
         }
     }
 }

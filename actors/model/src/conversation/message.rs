@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use super::{FailedRecipient, MailEnvelope};
-use crate::ids::{AttachmentId, BlobId, InteractionId};
+use crate::ids::{AgentId, AttachmentId, BlobId, InteractionId};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -119,6 +119,9 @@ pub struct MessageContent {
     /// The sender and recipients of an e-mail.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub envelope: Box<MailEnvelope>,
+    /// The colleagues whom an internal note notifies.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub mentions: Vec<AgentId>,
 }
 
 impl MessageContent {
@@ -159,6 +162,7 @@ impl MessageContent {
             ("bytes of headers", headers, limits::HEADERS_BYTES),
             ("recipients", self.envelope.recipients().count(), limits::MAIL_RECIPIENTS),
             ("bytes of address", self.envelope.recipients().map(String::len).max().unwrap_or(0), limits::LABEL_BYTES),
+            ("mentions", self.mentions.len(), limits::MENTIONS),
             ("attachments", self.attachments.len(), limits::ATTACHMENTS),
             ("bytes of attachments", usize::try_from(files).unwrap_or(usize::MAX), limits::ATTACHMENT_BYTES),
         ])

@@ -3,6 +3,7 @@
 //! Only the rows of open conversations are held in memory. Closed ones, messages and the metadata of attachments are
 //! history rows. From level 3, the content of an attachment is a file outside the log.
 
+mod agent_work;
 pub mod change;
 mod envelope;
 pub mod index;
@@ -18,6 +19,7 @@ pub mod reply_text;
 mod row;
 pub mod sms;
 
+pub use self::agent_work::{ComposeDraft, ComposeDraftRow, InboxNotice, NoticeCause};
 pub use self::change::{
     ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting, OutboundMessage,
     Participant, SendResult, WakeTopic,

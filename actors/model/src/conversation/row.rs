@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use super::{ConversationCounts, ConversationOwner, Medium, ReopenCause};
+use super::{ConversationCounts, ConversationOwner, InboxNotice, Medium, ReopenCause};
 use crate::call::QueueEntry;
 use crate::crm::Direction;
 use crate::desktop::notes::AgentScriptPath;
@@ -100,6 +100,9 @@ pub struct ConversationRow {
     /// The conversations that were merged into it, with their parties' addresses.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub merged: BTreeMap<InteractionId, String>,
+    /// Free-form labels, in lower case.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub labels: BTreeSet<String>,
     /// Statistics bookkeeping.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ConversationCounts,
@@ -260,6 +263,9 @@ pub struct Inbox {
     /// presence.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_assumed: bool,
+    /// Undismissed notices, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notices: Vec<InboxNotice>,
     /// The time of the last offer.
     pub offered_at: TimeMs,
     /// The sequence number of the last offer.

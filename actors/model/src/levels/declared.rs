@@ -260,6 +260,12 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("TrunkSpec.headers_out", 4),
     ("TrunkSpec.spread_calls", 4),
     ("TrunkSpec.user_phone", 4),
+    ("ConversationRow.labels", 4),
+    ("Inbox.notices", 4),
+    ("MessageContent.mentions", 4),
+    ("QueueSpec.allow_picking", 4),
+    ("Site.summaries", 4),
+    ("Site.translations", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -352,11 +358,14 @@ variants! {
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
         3: Readdress Pending Snooze Resume Assign Merge Spam Script;
+        4: Pick Label;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
         3: Rejected Bounced MailImport Presence ReserveUpload CompleteUpload AbortUpload;
+        4: SaveComposeDraft DismissNotice;
     }
+    crate::conversation::NoticeCause as NoticeCause { 4: Mention Merge; }
     crate::conversation::Participant as ChatParticipant { 3: Agent Visitor; }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
     crate::conversation::ConversationPhase as ConversationPhase {
@@ -454,6 +463,7 @@ variants! {
     crate::operations::job::JobChange as JobChange { 3: Record Done Retry Discard; }
     crate::operations::job::JobKind as JobKind {
         3: Webhook Crm Voicemail Fax Report Transcription Archive Message Case;
+        4: Summary;
     }
     crate::operations::job::JobState as JobState {
         3: Pending Retrying Running Failed Unknown Discarded;
@@ -590,6 +600,7 @@ variants! {
            AgentTemporaryAssignment=AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: BotRecovered ClockStep ConfirmDate Jobs NodeRepair RestoreHold SipPasswordReset
            VoicemailPinReset VoicemailSilenceChecked=VoicemailScreened CompleteRequest SiteDelta;
+        4: Summary;
     }
     crate::command::SyncUpdate as CopyNote { 1: Requested=Wanted Failed; }
     crate::command::CrmChange as CrmChange {
@@ -660,6 +671,7 @@ variants! {
     crate::targets::metric::Metric as Metric { 2: ServiceLevel Abandonment Fcr Csat Quality; }
     crate::transcript::Speaker as Speaker { 2: Customer Agent; }
     crate::transcript::TranscriptChange as TranscriptChange { 2: Request Done Failed; }
+    crate::transcript::summary::SummaryChange as SummaryChange { 4: Generated Drafted Corrected; }
     crate::trunk::TrunkReachability as Reach { 1: Down Unknown Up; }
     crate::voicemail::mailbox::GreetingKind as GreetingKind { 3: Unavailable Busy Temporary; }
     crate::voicemail::mailbox::MailboxAudio as MailSound { 1: Prompts=Words Site Recorded=Spoken Tone; }

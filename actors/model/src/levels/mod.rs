@@ -84,7 +84,9 @@
 //! identity in the contact gate; outcomes of other contacts on leads; one sale per call; separate accounts, corrected
 //! numbers and undo in lead imports; callbacks that outlive their list; held lists; caller ID pools; encrypted DTMF;
 //! carriers' account faults, error texts, address spreading, Contact host and header mapping; G.729; SIPREC; phones
-//! without TLS; the hold reminder; transfers during answer confirmation, and none out of a room.
+//! without TLS; the hold reminder; transfers during answer confirmation, and none out of a room; picking, labels
+//! and mentions in conversations; merges that keep the owner; drafts of new messages; generated summaries and draft
+//! reviews; translations of the web pages.
 
 mod declared;
 

@@ -30,6 +30,16 @@ pub const UPLOAD_BYTES: usize = 128 << 10;
 pub const CHUNK_BYTES: usize = 16 << 10;
 /// Messages of a conversation. A further inbound message starts a new conversation.
 pub const CONVERSATION_MESSAGES: u32 = 5_000;
+/// Labels of a conversation, which its row in memory holds. A merge may exceed it.
+pub const CONVERSATION_LABELS: usize = 10;
+/// Maximum length of such a label, which must fit a list entry.
+pub const TAG_CHARACTERS: usize = 40;
+/// Colleagues that one note mentions.
+pub const MENTIONS: usize = 10;
+/// Notices per agent, which are stored in the agent's row. A further one evicts the oldest.
+pub const INBOX_NOTICES: usize = 20;
+/// How long the draft of a new message is kept after its last change.
+pub const COMPOSE_DRAFT_MS: u64 = 30 * super::DAY_MS;
 /// Open conversations per account, without parked ones. Further ones are refused and stay at their source.
 pub const OPEN_CONVERSATIONS: usize = 10_000;
 /// Pending and snoozed conversations per account, each a row in memory. Beyond it, idle ones are closed instead.

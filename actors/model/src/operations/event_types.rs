@@ -200,6 +200,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("source.banned", "an IP address was banned", "account hold why until"),
     ("source.unbanned", "a ban ended", "account"),
     ("state.undecided", "node states differ, without a majority", ""),
+    ("summary.updated", "the summary of a call or conversation was generated or corrected", ""),
     ("target.breached", "a daily check missed the target", "metric owner day #value_permille #goal_permille #sample"),
     ("target.recovered", "a breached target was met again", "metric owner day #value_permille #goal_permille #sample"),
     ("task.abandoned", "a predictive call ended as abandoned", "campaign queue client agent call customer case outcome result"),

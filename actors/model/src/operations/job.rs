@@ -47,6 +47,8 @@ strowger_types::named_enum! {
         Message = "message",
         /// Runs a case action. Its job row is its only source.
         Case = "case",
+        /// Summarises a contact, or drafts a review. Its job row is its only source.
+        Summary = "summary",
     }
 }
 
@@ -99,6 +101,7 @@ impl QueueId {
             JobKind::Case => site.case_actions().any(|action| action.effect.queue() == *self),
             JobKind::Report => site.reports.keys().any(|candidate| candidate.as_str() == name),
             JobKind::Transcription => site.transcription.contains_key(name),
+            JobKind::Summary => site.summaries.contains_key(name),
             JobKind::Voicemail | JobKind::Fax | JobKind::Archive | JobKind::Message => true,
         }
     }

@@ -29,6 +29,13 @@ impl Web {
     }
 }
 
+/// A translation of the web pages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TranslationSpec {
+    /// The validated file, in the format of `node/web/languages`.
+    pub json: String,
+}
+
 /// A TURN server for browsers (RFC 8656).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TurnSpec {
@@ -93,6 +100,7 @@ impl Site {
     pub fn integration_url(&self, integration: &str) -> Option<String> {
         let host = match integration.split_once(':')? {
             ("transcription", name) => return Some(self.transcription.get(name)?.url.clone()),
+            ("summary", name) => return Some(self.summaries.get(name)?.url.clone()),
             ("look_up", name) => self.lookups.get(&LookupName::from(name))?.from.clone(),
             ("copy", name) => self.syncs.get(&CrmSyncName::from(name))?.from.host(),
             ("crm", name) => self.crms.get(&CrmName::from(name))?.calls.as_ref()?.host(),
@@ -117,12 +125,15 @@ impl Site {
         self.credentials.iter().find(|(_, spec)| spec.applies_to.iter().any(|name| name == integration))
     }
 
-    /// Maps the name of each credential, account, transcription and TURN secret to all the URLs that it is sent to.
+    /// Maps the name of each credential, account, transcription, summary and TURN secret to all the URLs that it is sent to.
     /// Binding a secret to its recipients prevents a site edit from redirecting it to another host.
     pub(super) fn network_secrets(&self) -> BTreeMap<LookupName, LookupSource> {
         let mut secrets = BTreeMap::new();
         for (name, spec) in self.transcription.iter().filter(|(_, spec)| spec.has_secret) {
             secrets.insert(super::TranscriptionSpec::secret(name), LookupSource::Url(spec.url.clone()));
+        }
+        for (name, spec) in self.summaries.iter().filter(|(_, spec)| spec.has_secret) {
+            secrets.insert(super::SummarySpec::secret(name), LookupSource::Url(spec.url.clone()));
         }
         for (name, spec) in &self.credentials {
             let urls = spec.applies_to.iter().filter_map(|integration| self.integration_url(integration));

@@ -1,11 +1,12 @@
-//! Transcription endpoints, keyword rules and training scenarios.
+//! Transcription and summary endpoints, keyword rules and training scenarios.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::ids::{BlobId, LookupName, QueueName};
+use crate::attribution::Attribution;
+use crate::ids::{BlobId, ClientName, LookupName, QueueName};
 use crate::recording::RecordingRow;
 use crate::site::Site;
 use crate::transcript::Speaker;
@@ -48,6 +49,36 @@ impl TranscriptionSpec {
     }
 }
 
+/// An OpenAI-compatible chat completions endpoint that summarises contacts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
+pub struct SummarySpec {
+    /// The full request URL.
+    pub url: String,
+    pub model: String,
+    /// The language of summaries; `None` for that of the contact.
+    pub language: Option<String>,
+    pub queues: BTreeSet<QueueName>,
+    pub clients: BTreeSet<ClientName>,
+    pub draft_reviews: bool,
+    /// Maximum characters of transcript per request.
+    #[default(24_000)]
+    pub max_characters: u32,
+    #[default(1)]
+    pub concurrency: u32,
+    /// It has a bearer token.
+    pub has_secret: bool,
+    pub allow_private: bool,
+    /// CA certificates (PEM).
+    pub ca_certs: Option<String>,
+}
+
+impl SummarySpec {
+    /// The name under which an endpoint's bearer token is stored.
+    pub fn secret(name: &str) -> LookupName {
+        LookupName::from(format!("summary {name}"))
+    }
+}
+
 /// A keyword rule: phrases that flag a call for quality review.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeywordSpec {
@@ -75,6 +106,18 @@ pub struct ScenarioSpec {
 }
 
 impl Site {
+    /// The first endpoint that covers every queue that handled a contact, or its client if there was no queue.
+    pub fn summary_for(&self, attribution: Attribution<'_>) -> Option<(&String, &SummarySpec)> {
+        self.summaries.iter().find(|(_, spec)| {
+            let has_client = |client: Option<&ClientName>| client.is_some_and(|client| spec.clients.contains(client));
+            let covers = |queue| spec.queues.contains(queue) || has_client(self.client_of_queue(queue));
+            match attribution.queue() {
+                Some(_) => attribution.handling_queues().all(covers),
+                None => has_client(attribution.client),
+            }
+        })
+    }
+
     /// The transcription endpoint for a recording: one that lists any of the recording's queues, or else the default
     /// endpoint, which lists none. With `by_client`, a client's call that entered no queue first tries an endpoint that
     /// lists one of that client's queues.

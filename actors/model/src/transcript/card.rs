@@ -10,20 +10,26 @@ use super::phrase_match::{FILLERS, apply_masks, digit_runs, digits_in, fold, is_
 use super::{Speaker, Utterance};
 
 // Phrases in these lists are separated by commas, and words by spaces. Each Chinese character counts as a word.
-const CARD: &str = "card,cards,visa,mastercard,amex,american express,unionpay,卡,银 联,銀 聯";
+const CARD: &str = "card,cards,visa,mastercard,amex,american express,unionpay,卡,银 联,銀 聯,\
+    karte,kreditkarte,kartennummer,kreditkartennummer,carte,tarjeta,cartão";
 const CODE: &str = "security code,security number,security digits,card code,card verification,\
-    cvv,cvc,cvn,ccv,csc,cv,c v v,c v c,安 全 码,安 全 碼";
+    cvv,cvc,cvn,ccv,csc,cv,c v v,c v c,安 全 码,安 全 碼,\
+    prüfnummer,prüfziffer,kartenprüfnummer,kartenprüfziffer,sicherheitscode,cryptogramme,code de sécurité,\
+    código de seguridad,codigo de seguridad,código de segurança,codigo de seguranca";
 /// Phrases that indicate a security code only if a card is mentioned nearby.
 const CODE_NEAR_CARD: &str = "verification code,verification number,the code,and code,digit code,cid,the back,\
-    three digit,three digits,3 digit,3 digits,on the front,signature strip,背 面,三 位,3 位,验 证 码,驗 證 碼,校 验 码";
+    three digit,three digits,3 digit,3 digits,on the front,signature strip,背 面,三 位,3 位,验 证 码,驗 證 碼,校 验 码,\
+    rückseite,der code,au dos,le code,reverso,el código,verso,o código";
 const EXPIRY: &str = "expiry,expiration,expire,expires,expired,expiring,exp,valid thru,valid through,valid until,\
     valid till,valid to,good thru,good through,good until,end date,date on the card,date on your card,\
-    有 效,到 期,过 期,過 期,失 效";
+    有 效,到 期,过 期,過 期,失 效,gültig,gültigkeit,ablaufdatum,validité,valable,caducidad,caduca,vencimiento,vence,validade";
 /// Things other than cards that have an expiry date.
 const NOT_A_CARD: &str = "contract,warranty,guarantee,subscription,membership,policy,plan,offer,quote,trial,voucher,\
-    coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证";
+    coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证,\
+    vertrag,garantie,gutschein,contrat,contrato,garantía,garantia";
 /// A number shortly after one of these is not card data.
-const OTHER_TOPICS: &str = "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日";
+const OTHER_TOPICS: &str = "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日,\
+    bestellung,rechnung,commande,facture,pedido,factura,fatura";
 
 const MONTHS: &str = "january february march april june july august september october november december \
     jan feb mar apr jun jul aug sep sept oct nov dec";

@@ -2,6 +2,7 @@
 
 pub mod card;
 pub mod phrase_match;
+pub mod summary;
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,9 @@ use crate::ids::QueueName;
 use crate::site::Site;
 
 const ONE_DIGIT: &str = "zero oh one two three four five six seven eight nine double o nought \
-    零 〇 一 幺 二 两 兩 三 四 五 六 七 八 九 十 洞 拐 壹 贰 貳 叁 參 肆 伍 陆 陸 柒 捌 玖";
+    零 〇 一 幺 二 两 兩 三 四 五 六 七 八 九 十 洞 拐 壹 贰 貳 叁 參 肆 伍 陆 陸 柒 捌 玖 \
+    null eins zwei zwo drei vier fünf sechs sieben acht neun zéro un deux trois quatre cinq sept huit neuf \
+    cero uno dos tres cuatro cinco seis siete ocho nueve um dois três quatro sete oito nove";
 const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen seventeen eighteen nineteen \
     twenty thirty forty fifty sixty seventy eighty ninety hundred triple";
 /// Words that do not end a dictated number.

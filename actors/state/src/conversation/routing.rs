@@ -129,6 +129,26 @@ impl State {
         })
     }
 
+    /// Why an agent may not pick a conversation from its queue.
+    pub fn pick_rejection(&self, row: &ConversationRow, agent: &AgentId) -> Option<&'static str> {
+        let Some(queue_entry) = row.queue_entry() else {
+            return Some("it is no longer waiting");
+        };
+        let reserved_for = queue_entry.reserved_until.and(queue_entry.preferred.as_ref());
+        let spec = self.agent_spec(&(row.tenant.clone(), agent.clone()));
+        if !self.queue_spec(&(row.tenant.clone(), row.queue.clone())).is_some_and(|spec| spec.allow_picking) {
+            Some("its queue does not allow picking")
+        } else if row.assignee().or(reserved_for).is_some_and(|other| other != agent) {
+            Some("it is offered to a colleague, or reserved for one")
+        } else if !self.conversation_pool(row).is_some_and(|pool| pool.members.contains(agent))
+            || spec.is_none_or(|spec| spec.capacity_for(row.medium()) == 0)
+        {
+            Some("the agent lacks its queue, skills or channel")
+        } else {
+            None
+        }
+    }
+
     pub fn conversation_routing_request(&self, row: &ConversationRow, dispatch: &Dispatch) -> Option<RoutingRequest> {
         let queue_entry = row.queue_entry().filter(|queue_entry| queue_entry.offers.is_empty())?;
         self.routing_request_for(queue_entry, &(row.tenant.clone(), row.queue.clone()), dispatch)

@@ -1,3 +1,4 @@
 //! Quality review queries.
 
 pub mod candidates;
+pub mod summaries;

@@ -16,6 +16,7 @@ use strowger_model::scan::scan_all;
 use strowger_model::security::spending::BillRow;
 use strowger_model::training::TrainingRow;
 use strowger_model::transcript::TranscriptRow;
+use strowger_model::transcript::summary::SummaryRow;
 
 use super::{Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
 
@@ -29,6 +30,7 @@ register! {
     RECORDING,
     TRANSCRIPT,
     TRANSCRIPT_QUEUE,
+    SUMMARY,
     TOMBSTONE,
     REVIEW,
     REVIEW_INDEX,
@@ -165,6 +167,26 @@ pub const TRANSCRIPT_QUEUE: Declaration<()> = Declaration::index(
     |ctx, _| Some((Table::Transcript, ctx.key.last_chunk::<8>()?.to_vec())),
 );
 
+pub const SUMMARY: Declaration<SummaryRow> = Declaration {
+    table: Table::Summary,
+    level: 4,
+    contents: "Generated summaries and draft reviews of transcripts and conversations",
+    key: Key::Disk(|row| row.contact.number().to_be_bytes().to_vec()),
+    client: Client::Inherited,
+    subject: Subject::Inherited(Erasure::Redact),
+    parent: Some(|ctx, row| {
+        Some(match row.recording {
+            Some(id) => (Table::Recording, id.0.to_be_bytes().to_vec()),
+            None => ctx.conversation(InteractionId(row.contact.number())),
+        })
+    }),
+    retention: Retention::Cascade(&[
+        (Table::Transcript, |rows, key| Vec::from_iter(summary_of_recording(rows, key))),
+        (Table::Conversation, |rows, key| Vec::from_iter(rows.get(Table::Summary, key).map(|_| key.to_vec()))),
+    ]),
+    on_restore: OnRestore::Rewind,
+};
+
 pub const TOMBSTONE: Declaration<TombstoneRow> =
     Declaration::system(Table::Tombstone, 2, Key::Disk(|row| row.name.clone().into_bytes()));
 
@@ -246,6 +268,12 @@ fn recording_identity(ctx: &Context<'_>, row: &RecordingRow) -> SubjectIdentity 
 
 fn call_key(rows: &dyn RowsRead, cdr: &[u8]) -> Option<Vec<u8>> {
     Some(CDR.read(rows, cdr)?.call.0.to_be_bytes().to_vec())
+}
+
+fn summary_of_recording(rows: &dyn RowsRead, key: &[u8]) -> Option<Vec<u8>> {
+    let recording = RECORDING.read(rows, key)?;
+    let summary = SummaryRow::read(rows, recording.call.0).filter(|row| row.recording == Some(recording.id))?;
+    SUMMARY.key_of(&summary)
 }
 
 fn explanations(rows: &dyn RowsRead, call: &[u8]) -> Vec<Vec<u8>> {

@@ -3,13 +3,13 @@
 use strowger_model::acd::web_callback::WebCallbackLog;
 use strowger_model::conversation::sms::SmsPartsRow;
 use strowger_model::conversation::{
-    AccountRow, AttachmentRow, ConversationRow, Message, MessageContent, MessageId, keys,
+    AccountRow, AttachmentRow, ComposeDraftRow, ConversationRow, Message, MessageContent, MessageId, keys,
 };
 use strowger_model::crm::ownership::SubjectIdentity;
 use strowger_model::encoding::decode;
 use strowger_model::fax::FaxMailRow;
 use strowger_model::ids::{AccountId, InteractionId, TenantKey};
-use strowger_model::limits::DAY_MS;
+use strowger_model::limits::{COMPOSE_DRAFT_MS, DAY_MS};
 use strowger_model::ports::Table;
 
 use super::{Client, Context, Declaration, Erasure, Key, OnRestore, Period, Retention, Subject};
@@ -19,6 +19,7 @@ register! {
     CLOSED_CONVERSATION,
     CONVERSATION_MESSAGE,
     CONVERSATION_DRAFT,
+    COMPOSE_DRAFT,
     CONVERSATION_INDEX,
     ATTACHMENT,
     ATTACHMENT_CHUNK,
@@ -73,6 +74,20 @@ pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
     subject: Subject::Inherited(Erasure::Custom(|scanner, _, value| scanner.scan_draft(value))),
     parent: Some(|ctx, _| Some(ctx.conversation(InteractionId(ctx.trailing_id()?)))),
     retention: Retention::Cascade(&[(Table::Conversation, |_, key| vec![key.to_vec()])]),
+    on_restore: OnRestore::Rewind,
+};
+
+pub const COMPOSE_DRAFT: Declaration<ComposeDraftRow> = Declaration {
+    table: Table::ComposeDraft,
+    level: 4,
+    contents: "Agents' drafts of new messages",
+    key: Key::External,
+    client: Client::Own(|ctx, row| ctx.account_client(&row.draft.account)),
+    subject: Subject::Own(draft_identity, Erasure::Delete),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(COMPOSE_DRAFT_MS), |age, row| {
+        age.since(None, None, row.saved_at).unordered()
+    }),
     on_restore: OnRestore::Rewind,
 };
 
@@ -178,5 +193,18 @@ fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {
     }
     let merged = row.merged.values().filter(|address| address.contains('@'));
     identity.emails.extend(merged.map(|address| address.to_lowercase()));
+    identity
+}
+
+fn draft_identity(_: &Context<'_>, row: &ComposeDraftRow) -> SubjectIdentity {
+    let mut identity = SubjectIdentity::new(&row.tenant, row.draft.customer.as_ref());
+    for recipient in [&row.draft.to, &row.draft.cc].into_iter().flat_map(|list| list.split([',', ';'])) {
+        // A recipient may be typed as `Name <address>`.
+        match recipient.split([' ', '<', '>']).find(|word| word.contains('@')) {
+            Some(address) => identity.emails.push(address.to_lowercase()),
+            None => identity.numbers.push(recipient.replace(|c: char| c != '+' && !c.is_ascii_digit(), "")),
+        }
+    }
+    identity.numbers.retain(|number| !number.is_empty());
     identity
 }

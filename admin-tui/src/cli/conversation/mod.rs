@@ -106,6 +106,17 @@ pub enum InteractionVerb {
     },
     /// Close conversations as spam
     Spam(Box<Selection>),
+    /// Add or remove labels
+    Label {
+        #[command(flatten)]
+        selection: Box<Selection>,
+        /// Labels to add, separated by commas
+        #[arg(long, value_name = "LABELS", value_delimiter = ',', required_unless_present = "remove")]
+        add: Vec<String>,
+        /// Labels to remove
+        #[arg(long, value_name = "LABELS", value_delimiter = ',')]
+        remove: Vec<String>,
+    },
     /// Close conversations
     Close {
         #[command(flatten)]
@@ -167,6 +178,9 @@ pub struct Filter {
     /// Filter by the owner's agent ID
     #[arg(long)]
     owner: Option<String>,
+    /// Filter by label
+    #[arg(long)]
+    label: Option<String>,
     /// Filter by customer ID
     #[arg(long)]
     customer: Option<String>,
@@ -223,6 +237,7 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
         InteractionVerb::Snooze { selection, until } => selection.apply(session, &snooze(until)),
         InteractionVerb::Resume(selection) => selection.apply(session, &Command::Resume),
         InteractionVerb::Spam(selection) => selection.apply(session, &Command::Spam),
+        InteractionVerb::Label { selection, add, remove } => selection.apply(session, &Command::Label { add, remove }),
         InteractionVerb::Close { selection, outcome, note } => {
             selection.apply(session, &Command::Close { outcome, note })
         }
@@ -269,6 +284,7 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("queue", filter.queue.clone()),
             ("agent", filter.agent.clone()),
             ("owner", filter.owner.clone()),
+            ("label", filter.label.clone()),
             ("customer", filter.customer.clone()),
             ("case", filter.case.clone()),
             ("address", filter.address.clone()),
@@ -343,6 +359,7 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
         ("from", message.from.as_slice()),
         ("to", message.to.as_slice()),
         ("cc", message.cc.as_slice()),
+        ("subject", message.subject.as_slice()),
         ("undelivered", message.undelivered.as_slice()),
     ] {
         lines.extend((!addresses.is_empty()).then(|| format!("{name}: {}", addresses.join(", "))));

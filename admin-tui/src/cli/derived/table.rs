@@ -182,6 +182,8 @@ pub(super) static VERBS: &[DerivedVerb] = &[
     verb("canary", "restart", "Restart a canary and reset its samples, even after a rollback",
         ops::canary_restart::OPERATION, &[("NAME", "Canary name")], With(targets::print_canary)),
 
+    verb("transcript", "summary", "Show the generated summary of a call or conversation",
+        ops::summary_show::OPERATION, &[("ID", "Call or interaction ID")], Shaped(&shape::CONTACT_SUMMARY)).after("search"),
     verb("transcript", "request", "Transcribe an older recording, or transcribe one again",
         ops::transcript_request::OPERATION, &[("ID", "Recording or call ID")], Line("queued")).after("search"),
 

@@ -33,7 +33,7 @@ pub struct JobFilterArgs {
     /// Job or dead letter ID
     id: Option<String>,
     /// Filter by type
-    #[arg(long, value_name = "TYPE", value_parser = ["webhook", "crm", "voicemail", "fax", "report", "transcription", "archive", "message", "case"])]
+    #[arg(long, value_name = "TYPE", value_parser = ["webhook", "crm", "voicemail", "fax", "report", "transcription", "archive", "message", "case", "summary"])]
     kind: Option<String>,
     /// Filter by webhook, CRM, report, endpoint or account
     #[arg(long, value_name = "NAME")]

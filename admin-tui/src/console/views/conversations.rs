@@ -217,8 +217,10 @@ fn message_lines(ctx: &ViewContext<'_>, message: &ConversationMessage) -> Vec<Li
     if status.tone == Tone::Bad {
         header = header.with_target(TargetKind::MessageProblem, &format!("{}.{}", message.interaction, message.seq));
     }
-    let mut body: String = message.text.chars().take(limits::MESSAGE_CHARACTERS_SHOWN).collect();
-    if body.len() < message.text.len() {
+    let whole =
+        message.subject.as_ref().map_or_else(|| message.text.clone(), |subject| format!("{subject}\n{}", message.text));
+    let mut body: String = whole.chars().take(limits::MESSAGE_CHARACTERS_SHOWN).collect();
+    if body.len() < whole.len() {
         body.push('…');
     }
     let mut lines = vec![header];

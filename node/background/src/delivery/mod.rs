@@ -4,6 +4,7 @@ pub mod dead_letters;
 pub mod email;
 pub mod http_post;
 pub mod limits;
+pub(crate) mod model_client;
 pub mod personal_reports;
 pub mod report_columns;
 pub mod report_files;

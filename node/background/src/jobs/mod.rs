@@ -15,7 +15,7 @@
 //! - Each node has its own queue of archive uploads, and another holder takes over when it fails. The retention sweep
 //!   therefore deletes the open rows of a node that is down or removed. A retried dead letter waits for its node until
 //!   that is removed.
-//! - A case action has only its job row. One commit stores its response and deletes the row, and later reports on it
+//! - A case action or summary has only its job row. One commit stores its response and deletes the row, and later reports on it
 //!   are refused.
 
 mod attempt;

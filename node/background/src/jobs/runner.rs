@@ -253,7 +253,10 @@ impl<Q: Queue> Runner<Q> {
 
     fn settle(&mut self, mut attempt: Attempt, verdict: Verdict, unattributed_error: Option<String>) {
         let has_dead_letters = self.context.state.read().has_level(3)
-            || matches!(self.spec.id.kind, JobKind::Webhook | JobKind::Crm | JobKind::Transcription | JobKind::Message);
+            || matches!(
+                self.spec.id.kind,
+                JobKind::Webhook | JobKind::Crm | JobKind::Transcription | JobKind::Summary | JobKind::Message
+            );
         let verdict = match verdict {
             Verdict::Failed(error) if !has_dead_letters => {
                 self.policy.raise_alarm(&error);

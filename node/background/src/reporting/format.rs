@@ -28,6 +28,11 @@ pub fn channel(medium: Medium, language: Language) -> &'static str {
     }
 }
 
+/// The `strftime` pattern of a date, as `Intl` writes it on the other pages.
+pub fn date_pattern(language: Language) -> &'static str {
+    translator(language)("%b %-d, %Y", "%Y年%-m月%-d日")
+}
+
 /// A duration, such as `1:05`.
 pub fn duration(ms: impl Into<Option<u64>>) -> Cell {
     ms.into().map_or_else(|| Cell::new(NONE), |ms| Cell::new(format_duration(ms)))

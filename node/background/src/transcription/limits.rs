@@ -4,11 +4,7 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Timeout of one request. A large model on a CPU needs minutes for 30 s of audio.
-pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-
-/// Maximum response size; a larger response is an error. Each response transcribes at most 30 s of speech.
-pub const RESPONSE_BYTES: u64 = 1 << 20;
+pub use crate::delivery::model_client::REQUEST_TIMEOUT;
 
 /// An empty transcript counts as an engine error only if at least this much speech was detected. Less may be a cough or
 /// a beep.

@@ -321,6 +321,8 @@ pub mod code {
     pub const FAX_MAIL: &str = "SW0842";
     /// Transcription is failing or behind.
     pub const TRANSCRIPTION: &str = "SW0790";
+    /// Summaries are failing.
+    pub const SUMMARY: &str = "SW0791";
     /// An inbound fax was not stored.
     pub const FAX_LOST: &str = "SW0843";
     /// An erasure is blocked by open work for its subject.

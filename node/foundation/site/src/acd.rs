@@ -289,6 +289,17 @@ pub(super) const QUEUE: &[QueueKey] = &[
         |queue| &mut queue.route_wait_ms,
     )
     .since(3),
+    QueueKey::flag(
+        "allow_picking",
+        "true",
+        "whether agents may browse the waiting conversations and pick one",
+        |queue| &mut queue.allow_picking,
+    )
+    .since(4)
+    .details(
+        "Offers continue as usual. An agent can pick while Not ready or at capacity, but needs the queue's skills. A \
+         conversation that is offered to a colleague, or reserved for one, cannot be picked.",
+    ),
     recording::QUEUE,
     QueueKey::bound(
         "survey",

@@ -24,7 +24,7 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
     CredentialKey::texts(
         "applies_to",
         "[\"webhook:shop\"]",
-        "integrations that send it: `lookup:NAME`, `crm_sync:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME`, `transcription:NAME` or `connector:NAME`",
+        "integrations that send it: `lookup:NAME`, `crm_sync:NAME`, `crm:NAME`, `webhook:NAME`, `bot:NAME`, `stream:NAME`, `email:NAME`, `sms:NAME`, `transcription:NAME`, `summary:NAME` or `connector:NAME`",
         |reader, spec, texts| {
             for text in texts {
                 let id = Spelling::Stored.value(APPLIES_TO, &text.value).into_owned();
@@ -154,12 +154,13 @@ fn parse_header_name(text: Located<String>) -> Result<String, OperatorError> {
 
 fn check_integration(site: &Site, text: &Located<String>, id: &str) -> Result<(), OperatorError> {
     let Some(url) = site.integration_url(id) else {
-        let next = "use lookup:NAME, crm_sync:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME, transcription:NAME or connector:NAME";
+        let next = "use lookup:NAME, crm_sync:NAME, crm:NAME, webhook:NAME, bot:NAME, stream:NAME, email:NAME, sms:NAME, transcription:NAME, summary:NAME or connector:NAME";
         return Err(invalid_value(text, "an integration with an HTTP URL", next));
     };
     let has_bearer = match id.split_once(':') {
         Some(("look_up", name)) => site.lookups.get(&LookupName::from(name)).is_some_and(|spec| spec.has_secret),
         Some(("transcription", name)) => site.transcription.get(name).is_some_and(|spec| spec.has_secret),
+        Some(("summary", name)) => site.summaries.get(name).is_some_and(|spec| spec.has_secret),
         Some(("copy", name)) => site.syncs.get(&CrmSyncName::from(name)).is_some_and(|spec| spec.has_secret),
         _ => false,
     };

@@ -127,6 +127,7 @@ pub(super) mod tests {
         files.insert("faq.csv".to_owned(), faq);
         let calendar = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART:20990101\nEND:VEVENT\nEND:VCALENDAR";
         files.insert("holidays.ics".to_owned(), calendar.into());
+        files.insert("nl.json".to_owned(), br#"{"name": "Nederlands"}"#.to_vec());
         files.insert("french/rules".to_owned(), b"%number: z\xc3\xa9ro; un;".to_vec());
         files.insert("french/words".to_owned(), b"z\xc3\xa9ro\nun\n".to_vec());
         files.insert("reception.cfg".to_owned(), b"user = {{ login }}\n".to_vec());

@@ -67,6 +67,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "look_up" => SecretOwner::Lookup(LookupName::from(name)),
                 "copy" => SecretOwner::Lookup(CrmSyncName::from(name).secret()),
                 "transcription" => SecretOwner::Lookup(strowger_model::site::TranscriptionSpec::secret(name)),
+                "summary" => SecretOwner::Lookup(strowger_model::site::SummarySpec::secret(name)),
                 "crm" => SecretOwner::Lookup(CrmName::from(name).secret()),
                 "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
                 "turn" => SecretOwner::Lookup(TurnSpec::secret(name)),

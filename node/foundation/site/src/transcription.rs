@@ -1,10 +1,11 @@
 //! `[[transcription]]` and `[[keyword]]`: speech-to-text endpoints, and the phrases that send a call to review.
 
+use strowger_model::ids::LookupName;
 use strowger_model::site::{KeywordSpec, TranscriptionSpec};
 use strowger_model::transcript::Speaker;
 use strowger_model::transcript::phrase_match::Phrase;
 use strowger_platform::operator_error::OperatorError;
-use strowger_platform::toml_reader::Section;
+use strowger_platform::toml_reader::{Located, Section};
 
 use super::credential::single_line;
 use super::keys::{SiteKey, one_of};
@@ -27,12 +28,7 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         "\"https://stt.example/v1/audio/transcriptions\"",
         "request URL; `/audio/transcriptions` is appended to a base URL that ends in `/v1`",
         |_, spec, text| {
-            check_url(&text)?;
-            let base = text.value.trim_end_matches('/');
-            spec.url = match base.ends_with("/v1") {
-                true => format!("{base}/audio/transcriptions"),
-                false => text.value.clone(),
-            };
+            spec.url = endpoint_url(&text, "audio/transcriptions")?;
             Ok(())
         },
     )
@@ -87,7 +83,8 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     )
     .since(2)
     .details(
-        "Figures, and English or Chinese number words, become `*`, also across pauses. This depends on correct \
+        "Figures, English or Chinese number words, and German, French, Spanish or Portuguese digit words become `*`, \
+         also across pauses. The cues below are known in these languages. This depends on correct \
          recognition, and the audio still has them. Unless this is 0, expiry dates and security codes are masked \
          too, with their corrections and read-backs: after a card number, or within 40 words of a cue from either \
          speaker, such as \"CVV\", \"expires\" or 安全码. An expiry cue counts only within 150 words of the mention of \
@@ -159,21 +156,41 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
     .required(),
 ];
 
+/// The URL of an OpenAI-compatible operation, given that or the base URL.
+pub(super) fn endpoint_url(text: &Located<String>, operation: &str) -> Result<String, OperatorError> {
+    check_url(text)?;
+    let base = text.value.trim_end_matches('/');
+    Ok(if base.ends_with("/v1") { format!("{base}/{operation}") } else { text.value.clone() })
+}
+
 impl SiteReader<'_> {
+    /// Checks an endpoint's URL, and stores its API key. True if it has one.
+    pub(super) fn endpoint_secret(
+        &mut self,
+        section: &mut Section<'_, '_>,
+        url: &str,
+        allow_private: bool,
+        secret: LookupName,
+    ) -> Result<bool, OperatorError> {
+        let url_location = section.location_of("url");
+        if let Some((what, _)) = rejection_reason(url, allow_private) {
+            return Err(value_error(what, "use a public https URL, or add allow_private = true", url_location));
+        }
+        let Some(path) = section.text("secret_file")? else {
+            return Ok(false);
+        };
+        if is_cleartext(url) {
+            return Err(value_error("the API key would be sent unencrypted", "use an https URL", url_location));
+        }
+        self.store_secret(secret, &path)?;
+        Ok(true)
+    }
+
     pub(super) fn transcription(&mut self, mut section: Section<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = self.read_keys(&[TRANSCRIPTION], &mut section)?;
         let name = read_name(&mut section, "name")?;
-        let url_location = section.location_of("url");
-        if let Some((what, _)) = rejection_reason(&spec.url, spec.allow_private) {
-            return Err(value_error(what, "use a public https URL, or add allow_private = true", url_location));
-        }
-        if let Some(path) = section.text("secret_file")? {
-            if is_cleartext(&spec.url) {
-                return Err(value_error("the API key would be sent unencrypted", "use an https URL", url_location));
-            }
-            self.store_secret(TranscriptionSpec::secret(&name.value), &path)?;
-            spec.has_secret = true;
-        }
+        spec.has_secret =
+            self.endpoint_secret(&mut section, &spec.url, spec.allow_private, TranscriptionSpec::secret(&name.value))?;
         let endpoints = &mut self.parsed.site.transcription;
         if let Some((other, _)) =
             endpoints.iter().find(|(_, other)| other.queues == spec.queues || !other.queues.is_disjoint(&spec.queues))

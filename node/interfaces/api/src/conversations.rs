@@ -53,6 +53,10 @@ pub struct Conversation {
     #[serde(default)]
     #[schema(required)]
     pub merges: u32,
+    /// Its labels, in lower case.
+    #[serde(default)]
+    #[schema(required)]
+    pub labels: Vec<String>,
     /// Added to its score in the queue.
     #[serde(default)]
     #[schema(required)]
@@ -137,6 +141,12 @@ pub struct ConversationMessage {
     pub author: Option<String>,
     /// That agent's current display name; only agents get it.
     pub author_name: Option<String>,
+    /// The subject of an inbound e-mail, if it is not the conversation's or a reply to that.
+    #[serde(default)]
+    pub subject: Option<String>,
+    /// The agents whom an internal note mentions.
+    #[serde(default)]
+    pub mentions: Vec<String>,
     /// Plain text.
     pub text: String,
     /// Sanitised HTML.
@@ -241,6 +251,12 @@ pub struct NewConversationMessage {
     pub attachments: Vec<String>,
     /// An internal note, which is not sent.
     pub note: bool,
+    /// The agents whom an internal note notifies. They must serve a queue that the conversation has been in.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mentions: Vec<String>,
+    /// E-mail: also sends HTML, in which `**bold**`, `_italic_` and lines that start with `- ` are formatted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub formatted: bool,
     /// E-mail: `To`; by default the customer, or the other side of the side thread in `reply_to`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
@@ -327,6 +343,28 @@ pub struct NewConversation {
     pub cc: Vec<String>,
 }
 
+/// An agent's unsent new message. Its fields are stored as typed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewConversationDraft {
+    /// The idempotency key with which it will be sent.
+    pub id: String,
+    /// The account, such as `sms:main`.
+    pub account: String,
+    /// The recipients, separated by commas.
+    pub to: String,
+    /// E-mail: `Cc`, separated by commas.
+    pub cc: String,
+    /// The subject of an e-mail.
+    pub subject: String,
+    /// Plain text.
+    pub text: String,
+    /// The customer to link.
+    pub customer: Option<String>,
+    /// The case to link.
+    pub case: Option<String>,
+}
+
 /// An operation on a conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
@@ -335,6 +373,17 @@ pub enum ConversationCommand {
     Accept,
     /// Declines the offer.
     Decline,
+    /// Takes it from its queue without an offer, if the queue has `allow_picking`.
+    Pick,
+    /// Adds and removes labels. A conversation can have 10, of 40 characters each; case is ignored.
+    Label {
+        /// The labels to add.
+        #[serde(default)]
+        add: Vec<String>,
+        /// The labels to remove.
+        #[serde(default)]
+        remove: Vec<String>,
+    },
     /// Transfers it to either a queue or an agent. A closed conversation is reopened.
     Transfer {
         /// The queue.
@@ -458,6 +507,27 @@ pub struct AgentInbox {
     #[serde(default)]
     #[schema(required)]
     pub owned: Vec<Conversation>,
+    /// One of the agent's queues allows picking.
+    #[serde(default)]
+    #[schema(required)]
+    pub can_pick: bool,
+    /// Up to 20 undismissed notices, oldest first.
+    #[serde(default)]
+    #[schema(required)]
+    pub notices: Vec<InboxNotice>,
+}
+
+/// Points an agent to a conversation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct InboxNotice {
+    /// The conversation.
+    pub interaction: InteractionId,
+    /// `mention` for a note that mentions the agent, or `merge` if a conversation of theirs was merged with it.
+    pub cause: String,
+    /// The display name of the agent or user who caused it.
+    pub by: String,
+    /// When.
+    pub at: Timestamp,
 }
 
 /// A quarantined (`set_aside`), failed or unknown message.

@@ -145,6 +145,9 @@ pub struct MergeConflict {
 pub struct Interaction {
     /// `int_…`.
     pub id: InteractionId,
+    /// The generated summary, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<crate::ContactSummary>,
     /// Timeline cursor; pass it as `after`.
     pub cursor: String,
     /// Start time.

@@ -88,6 +88,8 @@ pub struct Desk {
     pub has_stations: bool,
     /// True if the site has no channel accounts and no open interactions, so every inbox is empty.
     pub voice_only: bool,
+    /// The site generates summaries, so that `GET /v1/summaries/{id}` is worth polling.
+    pub summaries: bool,
     /// True while the node has no quorum: no new calls arrive and nothing can be saved.
     pub no_new_calls: bool,
 }
@@ -368,6 +370,9 @@ pub struct DeskContact {
     pub note: Option<String>,
     /// Agent script answers, as one string.
     pub script: Option<String>,
+    /// The generated summary, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<crate::ContactSummary>,
 }
 
 /// The outcomes to choose from.

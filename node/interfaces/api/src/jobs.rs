@@ -10,7 +10,7 @@ use crate::Timestamp;
 pub struct Job {
     /// `KIND/TARGET/ITEM`.
     pub id: String,
-    /// `webhook`, `crm`, `voicemail`, `fax`, `report`, `transcription`, `archive`, `message` or `case`.
+    /// `webhook`, `crm`, `voicemail`, `fax`, `report`, `transcription`, `archive`, `message`, `case` or `summary`.
     pub kind: String,
     /// The webhook, CRM, report, endpoint, node or account, or `mail`.
     pub target: String,

@@ -136,8 +136,8 @@ pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::consistency::{LOG_INDEX_HEADER, PREFER_LOCAL_READ, STALE_HEADER};
 pub use self::conversations::{
     AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem, ConversationBulkResult,
-    ConversationCommand, ConversationDraft, ConversationMessage, MailboxImport, MessageAttachment, MessageProblem,
-    NewConversation, NewConversationMessage, ReplyDefaults,
+    ConversationCommand, ConversationDraft, ConversationMessage, InboxNotice, MailboxImport, MessageAttachment,
+    MessageProblem, NewConversation, NewConversationDraft, NewConversationMessage, ReplyDefaults,
 };
 pub use self::counted_events::CountedEvent;
 pub use self::customer_columns::{customer_column, split_values};
@@ -223,7 +223,9 @@ pub use self::statements::{Statement, StatementChange, StatementCharge, Statemen
 pub use self::statistics::{CallStats, OutcomeCount, PauseTime, Report, STAT_DEFINITIONS, StatDefinition, WaitBucket};
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
-pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};
+pub use self::transcripts::{
+    ContactSummary, DraftRating, SummaryCorrection, Transcript, TranscriptPage, TranscriptSegment,
+};
 pub use self::transfers::{FailedForward, Transfer};
 pub use self::trunk_test::{TrunkCheck, TrunkTest, TrunkTestRequest};
 pub use self::trunks::{Destination, Trunk};

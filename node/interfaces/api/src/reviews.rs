@@ -100,6 +100,10 @@ pub struct ReviewDetail {
     pub comments: Vec<ReviewComment>,
     /// Between the agent and reviewers, oldest first. Hidden from readers.
     pub replies: Vec<ReviewReply>,
+    /// Generated ratings of a pending review, for reviewers only. They count for nothing until one submits them.
+    #[serde(default)]
+    #[schema(required)]
+    pub draft: Vec<crate::DraftRating>,
     /// The result of a closed calibration.
     pub calibration: Option<CalibrationResult>,
     /// Whether there is a recording that the requester may play.

@@ -49,3 +49,39 @@ pub struct TranscriptPage {
     /// Pass it as `before` to continue; `null` at the end.
     pub cursor: Option<String>,
 }
+
+/// The summary of a call or conversation, written by a language model.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ContactSummary {
+    /// The call or conversation.
+    pub contact: String,
+    /// Plain text.
+    pub text: String,
+    /// The suggested outcome, which is never applied automatically.
+    pub outcome: Option<String>,
+    /// The model that generated it.
+    pub model: String,
+    /// The agent or user who last corrected the text.
+    pub corrected_by: Option<String>,
+    /// The conversation was reopened after the correction, so later messages are not covered.
+    pub outdated: bool,
+}
+
+/// A correction of a summary.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SummaryCorrection {
+    /// The new text, of at most 2,000 bytes.
+    pub text: String,
+}
+
+/// A generated answer of a scorecard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DraftRating {
+    /// The criterion's name.
+    pub criterion: String,
+    /// The suggested rating.
+    pub rating: u8,
+    /// The passage of the masked transcript on which it rests.
+    pub quote: String,
+}

@@ -5,6 +5,7 @@ pub mod connector;
 mod desktop;
 mod presence;
 pub mod providers;
+mod teamwork;
 
 use strowger_model::command::Command;
 use strowger_model::conversation::sms::SmsChange;
@@ -25,7 +26,10 @@ const MEDIA: [Medium; 4] = [Medium::Chat, Medium::Email, Medium::Sms, Medium::Co
 const STEP_MS_MAX: u64 = 800;
 
 /// Adds the channel accounts to a site.
-pub fn extend(site: &mut Site) {
+pub fn extend(site: &mut Site, level: u32) {
+    if level >= 4 {
+        teamwork::extend(site);
+    }
     for medium in MEDIA {
         let spec = AccountSpec {
             queue: "support".into(),
@@ -63,6 +67,9 @@ pub fn step(sim: &Sim) {
                 false => SmsChange::Start(sms, number),
             };
             return Some(command(ConversationChange::Sms(change)));
+        }
+        if !world.is_settling && state.has_level(4) && world.rng.chance_per_mille(150) {
+            return teamwork::choose(world, node, state);
         }
         desktop::choose(world, node, state)
     });

@@ -20,7 +20,7 @@ use self::provider::Provider;
 use crate::operations::http_proxy::apply;
 use crate::outbound::agentless::{start_text_campaign, wait_for_task};
 
-const ACCOUNT: &str = r#"
+pub(crate) const ACCOUNT: &str = r#"
 [[email]]
 name = "support"
 queue = "main"
@@ -30,7 +30,7 @@ imap = "imaps://127.0.0.1:1993"
 smtp = "smtp://127.0.0.1:1587?tls=required"
 ca_file = "mail.pem"
 "#;
-const PASSWORD: &str = "password_file = \"mail.secret\"\n";
+pub(crate) const PASSWORD: &str = "password_file = \"mail.secret\"\n";
 const OAUTH: &str = r#"
 [[credential]]
 name = "mail"

@@ -150,17 +150,19 @@ fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
     page.shortcut("t");
     page.type_text("1999");
     page.press("Enter");
-    page.wait_for_text_in(DEADLINE, "#notice", "1999: no matching extension");
+    // The command's response and the desktop's next state both report it, in either order.
+    let is_reported = "/1999: no matching extension|unknown number/.test(notice.textContent)";
+    eventually(DEADLINE, "the transfer fails", || (page.eval(is_reported) == true).then_some(()));
     page.assert_accessible("failed-transfer");
     assert_eq!(page.eval("document.documentElement.scrollHeight"), LAPTOP_VIEWPORT.1, "the bar cannot scroll away");
 }
 
 fn wrap_up(page: &mut Browser) {
     await_state(page, "Wrap-up");
-    page.click("#language");
+    page.select_language("zh");
     await_state(page, "话后整理");
     page.assert_accessible("wrap-up-zh");
-    page.click("#language");
+    page.select_language("en");
     page.shortcut("1");
     await_state(page, "Ready");
 }
@@ -172,6 +174,7 @@ fn check_report(cluster: &Cluster, page: &mut Browser) {
     for metric in ["answered", "transfers"] {
         page.wait_for_text_in(DEADLINE, &format!("a[href*='counted={metric}'][href*='agent=li']"), "1");
     }
+    page.click(".contents [href='#section-4']");
     page.wait_for_text(DEADLINE, "Li Na");
     page.assert_accessible("report");
     page.click("a[href*='counted=answered'][href*='agent=li']");

@@ -19,13 +19,17 @@ const TALK_TIME: Duration = Duration::from_secs(2);
 
 /// Opens agent a1's desktop on node 1, logging in with a token link.
 pub(crate) fn open_desktop(cluster: &Cluster, chromium: &Path) -> Browser {
+    open_desktop_in_state(cluster, chromium, "Signed out")
+}
+
+pub(crate) fn open_desktop_in_state(cluster: &Cluster, chromium: &Path, state: &str) -> Browser {
     let args = ["token", "create", "--role", "agent", "--agent", "a1"];
     let (code, token, err) = cluster.command(&args);
     assert_eq!(code, 0, "{err}");
     let mut page = Browser::start(chromium, (1024, 700));
     let node = cluster.api(1).base().to_owned();
     page.open(&format!("{node}/agent#token={}", token.trim()));
-    page.wait_for_text(DEADLINE, "Signed out");
+    page.wait_for_text(DEADLINE, state);
     assert_eq!(page.eval("location.hash"), "", "the token is removed from the URL");
     page
 }

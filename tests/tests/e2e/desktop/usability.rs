@@ -109,7 +109,7 @@ fn stray_typing_triggers_no_commands() {
     page.click("#reply");
     assert_typing_triggers_nothing(&mut page);
     page.shortcut("o");
-    page.wait_for_text_in(DEADLINE, "dialog", "open conversations (1)");
+    page.wait_for_text_in(DEADLINE, "dialog", "an open conversation");
     page.press_each("ok, 1 moment\n");
     assert_eq!(page.eval("commands"), json!([]));
     page.click("#choice-1");

@@ -1,4 +1,5 @@
 //! Quality management.
 
 mod reviews;
+mod summaries;
 mod transcripts;

@@ -10,7 +10,7 @@ use strowger_tests::daemon::{Daemon, node_file, run_subcommand};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-const SECRET: &str = "0123456789abcdef0123";
+pub(super) const SECRET: &str = "0123456789abcdef0123";
 const SITE: &str = r#"
 [[client]]
 name = "acme"
@@ -38,34 +38,38 @@ scorecard = "service"
 "#;
 
 fn start(nodes: u8) -> Cluster {
+    start_with(nodes, "")
+}
+
+pub(super) fn start_with(nodes: u8, sections: &str) -> Cluster {
     Cluster::sized_with(nodes, "customers.toml", |directory| {
         let file = directory.join("customers.toml");
         let site = fs::read_to_string(&file).expect("readable");
         let site = site.replace("name = \"main\"", "name = \"main\"\nrecord = \"always\"\nclient = \"acme\"");
-        fs::write(file, site + SITE).expect("writable");
+        fs::write(file, site + SITE + sections).expect("writable");
         fs::write(directory.join("im.secret"), SECRET).expect("writable");
     })
 }
 
-fn cli(cluster: &Cluster, line: &str) -> String {
+pub(super) fn cli(cluster: &Cluster, line: &str) -> String {
     let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
     assert_eq!(code, 0, "{line}: {error}");
     out.trim().to_owned()
 }
 
-fn token(cluster: &Cluster, role: &str) -> String {
+pub(super) fn token(cluster: &Cluster, role: &str) -> String {
     cli(cluster, &format!("token create --role {role}"))
 }
 
-fn get(api: &Api, path: &str) -> Value {
+pub(super) fn get(api: &Api, path: &str) -> Value {
     eventually(DEADLINE, path, || api.get(path).ok().filter(|response| response.status == 200)).json
 }
 
-fn post(api: &Api, path: &str, body: &Value) -> Value {
+pub(super) fn post(api: &Api, path: &str, body: &Value) -> Value {
     eventually(DEADLINE, path, || api.post(path, body).ok().filter(|response| response.status == 200)).json
 }
 
-fn newest_review(api: &Api, state: &str) -> String {
+pub(super) fn newest_review(api: &Api, state: &str) -> String {
     eventually(DEADLINE, state, || get(api, &format!("/v1/reviews?state={state}"))[0]["id"].as_str().map(str::to_owned))
 }
 

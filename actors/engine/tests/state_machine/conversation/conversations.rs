@@ -10,6 +10,8 @@ mod recipients;
 mod replies;
 mod routing;
 mod script;
+mod summaries;
+mod teamwork;
 mod unrouted;
 mod uploads;
 

@@ -45,6 +45,14 @@ fn add_table_types(listing: Listing, table: Table) -> Listing {
     }
     match table {
         Table::Meta => rows!(MetaRow, CompareRow),
+        Table::ComposeDraft => listing.with_type::<strowger_model::conversation::ComposeDraftRow>(
+            "ComposeDraftRow",
+            encode_row,
+            decode_row,
+        ),
+        Table::Summary => {
+            listing.with_type::<strowger_model::transcript::summary::SummaryRow>("SummaryRow", encode_row, decode_row)
+        }
         Table::ConversationDraft => listing.with_type::<MessageContent>("Body", encode_row, decode_row),
         Table::ConversationIndex => rows!(MessageId),
         Table::Timer => rows!(Deadline),

@@ -4,10 +4,13 @@ use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::{QueueName, RecordingId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::site::{RecordRule, TranscriptionSpec};
+use strowger_model::quality::Contact;
+use strowger_model::site::{RecordRule, SummarySpec, TranscriptionSpec};
 use strowger_model::transcript::card::mask_card_data;
 use strowger_model::transcript::phrase_match::{Phrase, TranscriptTokens, mask_digits};
+use strowger_model::transcript::summary::SummaryChange;
 use strowger_model::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
+use strowger_state::tables::calls::RECORDING;
 
 use crate::crm::erasure::{erasure_id, finish_erasure, request_erasure};
 use crate::harness::{World, site};
@@ -28,11 +31,12 @@ fn finish(world: &mut World, id: RecordingId, text: &str) -> Reply {
 }
 
 #[test]
-fn transcripts_and_jobs_are_deleted_with_their_recordings() {
+fn transcripts_summaries_and_jobs_are_deleted_with_their_recordings() {
     let mut site = site();
     site.recordings.days = 1;
     site.queues.get_mut(&QueueName::from("support")).expect("the queue").record = Some(RecordRule::Always);
     site.transcription.insert("stt".into(), TranscriptionSpec::default());
+    site.summaries.insert("llm".into(), SummarySpec { queues: ["support".into()].into(), ..SummarySpec::default() });
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     world.sign_in("amy");
@@ -54,15 +58,22 @@ fn transcripts_and_jobs_are_deleted_with_their_recordings() {
     finish(&mut world, erased, "This is Anna");
     finish(&mut world, other, "Ring her on 139 1234 5678");
     assert_eq!(finish(&mut world, other, "late"), Reply::Refused(Rejection::Stale));
+    let summaries = |world: &World| world.replica.rows.scan(Table::Summary, &[], None, 9).len();
+    for id in [erased, other] {
+        let call = RECORDING.read(&world.replica.rows, &id.0.to_be_bytes()).expect("stored").call;
+        let change =
+            SummaryChange::Generated { endpoint: "llm".into(), model: "m".into(), text: "x".into(), outcome: None };
+        assert_eq!(world.propose(Command::Summary(Contact::Call(call), change)), Reply::Done);
+    }
     let erasure = erasure_id(request_erasure(&mut world, None, Some("+8613912345678")));
     finish_erasure(&mut world, erasure);
     finish(&mut world, erased, "This is Anna");
-    assert_eq!(counts(&world), [2, 1]);
+    assert_eq!((counts(&world), summaries(&world)), ([2, 1], 1));
     let row = TranscriptRow::read(&world.replica.rows, other).expect("the other transcript remains");
     assert_eq!(row.utterances[0].text, "Ring her on [erased]");
     world.advance(2 * DAY_MS);
     world.propose(Command::Tick);
-    assert_eq!(counts(&world), [0, 0]);
+    assert_eq!((counts(&world), summaries(&world)), ([0, 0], 0));
 }
 
 #[test]
@@ -110,6 +121,10 @@ fn expiry_dates_and_security_codes_are_masked() {
         ("When does the card expire?|One moment. May twenty nine", "When does the card expire?|One moment. ** ** *"),
         ("The CVV2?|seven|Go on|three seven|So that is 737. May I?", "The CVV2?|*|Go on|* *|So that is ***. May I?"),
         ("Expiry and CVC?|12/29, the other is 737, no, 738", "Expiry and CVC?|**/**, the other is ***, no, ***"),
+        ("Kreditkarte, gültig bis: 12/29, Prüfnummer: 737", "Kreditkarte, gültig bis: **/**, Prüfnummer: ***"),
+        ("Le cryptogramme ?|trois deux un", "Le cryptogramme ?|* * *"),
+        ("El código de seguridad es 321, pedido 4711", "El código de seguridad es ***, pedido 4711"),
+        ("O código de segurança é 654", "O código de segurança é ***"),
         ("737 is the security code", "*** is the security code"),
         ("My card expires 12/29. Come on 5 March", "My card expires **/**. Come on 5 March"),
         ("信用卡有效期？|二九年十二月|背面后三位？|七三七", "信用卡有效期？|**年**月|背面后三位？|***"),

@@ -23,11 +23,13 @@ pub fn call_notes(row: &CdrRow) -> Vec<String> {
     notes.filter(|note| !note.is_empty()).cloned().collect()
 }
 
-/// A conversation's subject, messages, attachment names and notes.
+/// A conversation's subjects, labels, messages, attachment names and notes.
 pub fn conversation_texts(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     let mut texts = vec![row.subject.clone(), row.note.clone()];
     let ids = (1..=row.messages).map(|seq| MessageId { conversation: row.id, seq });
-    for message in ids.filter_map(|id| read::message(rows, id)) {
+    texts.extend(row.labels.iter().cloned());
+    for mut message in ids.filter_map(|id| read::message(rows, id)) {
+        texts.extend(message.content.headers.remove("subject").filter(|subject| *subject != row.subject));
         texts.push(message.content.text);
         texts.extend(message.content.attachments.into_iter().map(|file| file.name));
     }
@@ -115,6 +117,7 @@ impl Document {
         document.add_all(Field::Agent, row.assignee());
         document.add_all(Field::Customer, &row.customer);
         document.add_all(Field::Case, row.case);
+        document.add_all(Field::Label, &row.labels);
         document.add(Field::Account, row.account.as_str());
         document.add(Field::Channel, row.medium().as_str());
         document.add(Field::Address, row.party.address.to_ascii_lowercase());

@@ -67,6 +67,7 @@ pub enum Field {
     HasNote,
     Ivr,
     Keyword,
+    Label,
     /// Part of a name, for substring searches.
     NameGram,
     /// The digits that all formats of a phone number share.

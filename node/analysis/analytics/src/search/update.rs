@@ -17,7 +17,7 @@ use super::terms::{Document, Field, Query};
 use crate::feed::Change;
 
 /// Increment on any change to the terms, including the order of [`Field`]. The index is then rebuilt.
-const VERSION: u32 = 6;
+const VERSION: u32 = 7;
 
 pub(crate) fn schema() -> String {
     format!("/* terms {VERSION} of {:?} */ {}", sources(), store::schema())

@@ -56,6 +56,8 @@ contact_table! {
         customer_address: Text as Number = contact.address,
         /// The subject.
         subject: Text as Content = row.subject,
+        /// Its labels, separated by commas.
+        labels: Text as Content = (!row.labels.is_empty()).then(|| Vec::from_iter(row.labels.iter().cloned()).join(",")),
         /// The last outcome.
         outcome: Text = row.outcome,
         /// The answers to the agent script.

@@ -7,6 +7,7 @@ use lettre::message::{Attachment, IntoBody, Mailbox, MessageBuilder, MultiPart, 
 use strowger_model::conversation::{
     ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address, participants, read,
 };
+use strowger_service::conversation::formatting::plain_to_html;
 use strowger_service::conversation::participant_mask::ParticipantMask;
 
 use super::mime::label;
@@ -35,13 +36,27 @@ pub(super) fn compose(
         blocks.push(quoted);
     }
     blocks.retain(|block| !block.is_empty());
+    blocks.push(format!("[ref:{token}]"));
     // Servers disagree on whether a bare CR ends a line.
-    let text = blocks.join("\n\n").replace("\r\n", "\n").replace('\r', "\n");
-    let text = SinglePart::plain(format!("{}\n\n[ref:{token}]", text.trim_end()));
-    if files.is_empty() {
-        return header.singlepart(text).map_err(|error| error.to_string());
-    }
-    let mut body = MultiPart::mixed().singlepart(text);
+    let join = |blocks: &[String]| {
+        Vec::from_iter(blocks.iter().map(|block| block.trim_end()))
+            .join("\n\n")
+            .replace("\r\n", "\n")
+            .replace('\r', "\n")
+    };
+    let html = message.content.html.as_ref().filter(|_| matches!(message.sender, MessageSender::Agent(_)));
+    let html = html.map(|html| format!("{html}<br>\n{}", plain_to_html(&join(blocks.get(1..).unwrap_or_default()))));
+    let text = join(&blocks);
+    let mut body = match html {
+        Some(html) if files.is_empty() => {
+            return header.multipart(MultiPart::alternative_plain_html(text, html)).map_err(|error| error.to_string());
+        }
+        None if files.is_empty() => {
+            return header.singlepart(SinglePart::plain(text)).map_err(|error| error.to_string());
+        }
+        Some(html) => MultiPart::mixed().multipart(MultiPart::alternative_plain_html(text, html)),
+        None => MultiPart::mixed().singlepart(SinglePart::plain(text)),
+    };
     for (file, bytes) in files {
         // Composite types must not be encoded in base64 (RFC 2045 §6.4).
         let is_composite = ["message/", "multipart/"].iter().any(|prefix| file.media_type.starts_with(prefix));

@@ -47,7 +47,7 @@ impl MailDates {
     }
 
     fn parse(raw: &[u8], arrived: TimeMs) -> Result<Self, String> {
-        let (header, _) = mime::split(raw)?;
+        let header = mime::header(raw)?;
         let plausible = |date: DateTime| {
             let seconds = u64::try_from(date.is_valid().then(|| date.to_timestamp())?).ok()?;
             (seconds >= EARLIEST_DATE_S).then_some(arrived.min(TimeMs(seconds * 1_000)))

@@ -97,7 +97,7 @@ pub(super) async fn import(
     let download = Arc::new(download);
     let (shared, account_rules) = (Arc::clone(&download), session.spec.email.rules.clone());
     let parsed = blocking(move || {
-        let verdict = rules::evaluate(&account_rules, &mime::split(&shared.raw)?.0);
+        let verdict = rules::evaluate(&account_rules, &mime::header(&shared.raw)?);
         Ok((parse::parse(&shared.raw)?, verdict))
     });
     let reason = match parsed.await {

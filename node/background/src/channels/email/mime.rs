@@ -3,6 +3,7 @@
 //! The library parses headers and charsets only. Its message tree nests without limit, which can overflow the stack,
 //! and it transcodes text attachments, which must stay byte-identical.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use mail_parser::decoders::base64::base64_decode;
@@ -66,6 +67,22 @@ struct Walk {
     /// The message is a bounce, whose returned message stays an attachment.
     is_report: bool,
     in_forward: bool,
+}
+
+/// Converts a message whose lines end in a bare CR, as some devices send it.
+pub(super) fn normalise_line_ends(raw: &[u8]) -> Cow<'_, [u8]> {
+    let first_line = lines(raw).next().unwrap_or_default();
+    if !first_line.trim_ascii_end().windows(2).any(|pair| pair == b"\r\r") {
+        return Cow::Borrowed(raw);
+    }
+    let convert =
+        |(at, byte): (usize, &u8)| if *byte == b'\r' && raw.get(at + 1) != Some(&b'\n') { b'\n' } else { *byte };
+    raw.iter().enumerate().map(convert).collect()
+}
+
+/// The parsed header of a message.
+pub(super) fn header(raw: &[u8]) -> Result<Message<'static>, String> {
+    Ok(split(&normalise_line_ends(raw))?.0)
 }
 
 /// The parsed header of a message or part, and its encoded body.
@@ -256,7 +273,9 @@ impl Walk {
     fn render(&mut self, node: Node) -> Body {
         match node {
             Node::Empty => Body::default(),
-            Node::Text(text) => Body { text: text.replace("\r\n", "\n").replace('\0', ""), html: None },
+            Node::Text(text) => {
+                Body { text: text.replace("\r\n", "\n").replace('\r', "\n").replace('\0', ""), html: None }
+            }
             Node::Html(mut source) => {
                 if markup_bytes(&source) > limits::HTML_BYTES {
                     self.notice("The HTML was truncated, and is attached in full as message.html.");

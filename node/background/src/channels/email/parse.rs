@@ -35,7 +35,8 @@ pub(super) struct Email {
 
 /// Parses a message. The error is the reason to quarantine it.
 pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
-    let (header, encoded) = mime::split(raw)?;
+    let raw = mime::normalise_line_ends(raw);
+    let (header, encoded) = mime::split(&raw)?;
     let mut decoded = mime::decode(&header, encoded);
     let report = DsnReport::parse(&header, &decoded.files);
     // Some servers send bounces from a bare MAILER-DAEMON.
@@ -107,7 +108,7 @@ fn truncate_to_limits(decoded: mime::Content) -> (MessageContent, Vec<File>) {
 
 /// The sender and subject of a message whose body is unusable.
 pub(super) fn summary(raw: &[u8]) -> Result<(ConversationParty, String), String> {
-    let (header, _) = mime::split(raw)?;
+    let header = mime::header(raw)?;
     Ok((party(&header).unwrap_or_default(), label(header.subject().unwrap_or_default())))
 }
 

@@ -150,3 +150,13 @@ fn reused_message_id_is_not_a_duplicate() {
     assert_ne!(first.dedup, second.dedup);
     assert_eq!(second.content.text, "scan\n2");
 }
+
+#[test]
+fn mail_with_bare_carriage_returns_is_parsed() {
+    let raw = b"From: Anna <anna@a.example>\rSubject: Order 4711\r\rPlease cancel.\rThanks\r\n";
+    let message = parse(raw).expect("readable").message;
+    assert_eq!((message.from.name.as_str(), message.from.address.as_str()), ("Anna", "anna@a.example"));
+    assert_eq!((message.subject.as_str(), message.content.text.as_str()), ("Order 4711", "Please cancel.\nThanks"));
+    let only_in_the_body = parse(b"From: anna@a.example\r\n\r\none\rtwo\r\n").expect("readable").message;
+    assert_eq!(only_in_the_body.content.text, "one\ntwo");
+}

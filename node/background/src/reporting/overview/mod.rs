@@ -39,7 +39,7 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
-use crate::reporting::format::{translator, url};
+use crate::reporting::format::{date_pattern, translator, url};
 use crate::reporting::{limits, staffing};
 
 static RUNNING: Semaphore = Semaphore::const_new(limits::CONCURRENT_OVERVIEWS);
@@ -161,7 +161,7 @@ impl<'c> Report<'c> {
         if agents.any(|(id, spec)| !spec.queues.is_disjoint(&self.queues) && !self.includes_agent(id.as_str())) {
             warnings.push(t("Staffing, occupancy and the agent table cover dedicated agents only. Calls and handling time include shared agents.", "人力、占用率和坐席表仅含专属坐席；通话量和处理时长包含共享坐席。"));
         }
-        let generated = format_time(self.now, &self.zone, "%Y-%m-%d %H:%M");
+        let generated = format_time(self.now, &self.zone, &format!("{} %H:%M", date_pattern(self.request.language)));
         Ok(Document {
             language: t("en", "zh-CN"),
             title: t("Contact centre report", "呼叫中心报表").to_owned(),
@@ -183,7 +183,8 @@ impl<'c> Report<'c> {
 
     fn subtitle(&self) -> String {
         let (from, to) = self.request.period;
-        let mut days = [from, to.before(1)].map(|at| format_time(at, &self.zone, "%Y-%m-%d")).to_vec();
+        let pattern = date_pattern(self.request.language);
+        let mut days = [from, to.before(1)].map(|at| format_time(at, &self.zone, pattern)).to_vec();
         days.dedup();
         let queues: Vec<&str> = self.queues.iter().map(QueueName::as_str).collect();
         let subject = match self.is_whole_site() {
@@ -273,9 +274,10 @@ impl<'c> Report<'c> {
     }
 
     fn labels(&self) -> Vec<String> {
+        let t = translator(self.request.language);
         let pattern = match self.by {
-            StatsInterval::Day => "%m-%d",
-            _ if days(self.request.period) > 1 => "%m-%d %H:%M",
+            StatsInterval::Day => t("%b %-d", "%-m月%-d日"),
+            _ if days(self.request.period) > 1 => t("%b %-d %H:%M", "%-m月%-d日 %H:%M"),
             _ => "%H:%M",
         };
         self.intervals.iter().map(|(from, _)| format_time(*from, &self.zone, pattern)).collect()

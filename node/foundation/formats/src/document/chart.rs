@@ -55,7 +55,7 @@ impl Colour {
             Self::Orange => "#d55e00",
             Self::Green => "#58b99a",
             Self::Grey => "#b4bcc6",
-            Self::Black => "#1c2430",
+            Self::Black => "currentColor",
         }
     }
 }

@@ -18,6 +18,9 @@ pub const MEDIA_TYPE: &str = "text/html; charset=utf-8";
 pub const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; media-src 'self'; \
     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
+/// A document with more sections gets a table of contents.
+const CONTENTS_MIN: usize = 4;
+
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Document {
     /// BCP 47 language tag.
@@ -25,7 +28,7 @@ pub struct Document {
     /// The main heading.
     pub title: String,
     pub subtitle: String,
-    /// Links to other pages.
+    /// Links to other pages, and last the one to the other language.
     pub navigation: Vec<Cell>,
     /// Filters, if the page is served.
     pub form: Option<Form>,
@@ -40,7 +43,10 @@ impl Document {
     pub fn html(&self) -> Result<String, String> {
         // The `.html` name turns on escaping.
         let (name, source) = ("document.html", include_str!("document.html"));
-        let rendered = Environment::new().render_named_str(name, source, Value::from(Serde(self)));
+        let mut environment = Environment::new();
+        environment.add_global("theme", include_str!("../../../../web/theme.css"));
+        environment.add_global("contents_min", CONTENTS_MIN);
+        let rendered = environment.render_named_str(name, source, Value::from(Serde(self)));
         rendered.map_err(|error| error.to_string())
     }
 }
@@ -116,6 +122,8 @@ pub struct Cell {
     pub audio: Option<String>,
     /// Marks a missed goal, by colour and symbol.
     pub is_below_goal: bool,
+    /// In the navigation, marks the link to this page.
+    pub is_current: bool,
 }
 
 impl Cell {

@@ -262,7 +262,7 @@ pub(super) fn build() -> Reference {
         "Web chat accounts. See [web chat](../channels/chat.md).\n\n\
          **The widget** is under 30 KB uncompressed, and with `async`, an unreachable server does not delay the \
          page. In its script tag, `data-chat` names the account, and is optional if there is only one. `data-lang` \
-         (`en` or `zh`) overrides the page's language. The CSS variable `--strowger-chat-color` sets the accent \
+         (such as `de`) overrides the page's language. The CSS variable `--strowger-chat-color` sets the accent \
          colour, behind white text.\n\n\
          **Visitors** see an agent's `name`, but never the ID or internal notes. The name and e-mail address that \
          they give are shown as unverified, and select no customer or VIP tier. Their transcript, draft and unsent \
@@ -303,6 +303,25 @@ pub(super) fn build() -> Reference {
          export includes it. It is stored in the replicated database and its backups; unlike audio, it is not \
          encrypted on the nodes.",
         &[crate::transcription::TRANSCRIPTION],
+    );
+    doc.section(
+        "[[summary]]",
+        "Language model endpoints that summarise contacts. See [summaries](../contact-centre/summaries.md).\n\n\
+         A job starts when a call has been transcribed, or when a conversation that an agent handled is closed. It \
+         sends the masked messages or transcript, the names of the outcomes, and for a review the scorecard. Internal \
+         notes, side threads and attachments are not sent. Each result emits `summary.updated`. For failures, see \
+         [SW0791](../errors/SW0791.md).",
+        &[crate::summary::SUMMARY],
+    );
+    doc.section(
+        "[[translation]]",
+        "Languages of the desktop, portal, login and chat widget. English and Chinese are built in, as are German, \
+         French, Spanish and Portuguese, which are model-translated. Phone prompts have [their own packs](language.md).\n\n\
+         Start from `/page/language.json?preferred=en` on any node, and remove `code` and `names`. `name` is what the \
+         language selector shows. A missing text comes from the built-in language of the same base tag, or else from \
+         English, so a file can also just correct a few words. Keep placeholders such as `{name}`. In `desktop`, a text \
+         with `{n}` may have plural forms: `{\"one\": \"…\", \"other\": \"…\"}`, and `zero`, `two`, `few` or `many`.",
+        &[crate::translation::TRANSLATION],
     );
     doc.section(
         "[[keyword]]",

@@ -81,7 +81,7 @@ operations! {
     /// a transfer or closing.
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
-    /// Accepts, declines, transfers, assigns, parks, merges, links or closes a conversation, or retries or dismisses one of its messages.
+    /// Accepts, declines, picks, transfers, assigns, parks, merges, labels, links or closes a conversation, or retries or dismisses one of its messages.
     ///
     /// After a timeout or a 5xx response, repeat the request on any node: a repeated `accept`, `transfer`, `assign`,
     /// `merge` or `close` changes nothing.
@@ -135,6 +135,15 @@ operations! {
     /// changes the inbox's `version`.
     interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
         "interaction inbox" [Queues, No, Own], Standard, errors [404], ui [Hidden];
+    /// Dismisses the requesting agent's notices about a conversation, and returns their inbox.
+    interaction_dismiss_notice(id): DELETE "/v1/interactions/{id}/notices" -> AgentInbox,
+        "interaction inbox" [No, No, Own], Message, errors [404], ui [Hidden];
+    /// Returns an agent's draft of a new message, which may be empty.
+    interaction_compose_draft(id): GET "/v1/agents/{id}/draft" -> NewConversationDraft,
+        "interaction draft" [No, No, Own], Standard, errors [404], ui [Hidden];
+    /// Saves an agent's draft of a new message for 30 days. One without `text`, `subject` and `cc` deletes it.
+    interaction_save_compose_draft(id): PUT "/v1/agents/{id}/draft" body(NewConversationDraft) -> _,
+        "interaction draft" [No, No, Own], Message, errors [400, 404, 409, 413], ui [Hidden];
 }
 
 /// The precondition of a command.
@@ -177,6 +186,10 @@ pub struct ConversationQuery {
     pub agent: Option<String>,
     /// The agent who owns it.
     pub owner: Option<String>,
+    /// A label that it has.
+    pub label: Option<String>,
+    /// Only the waiting conversations that the requesting agent may pick, which is audited.
+    pub pickable: Option<bool>,
     /// A customer id.
     pub customer: Option<String>,
     /// A case id.

@@ -1,4 +1,4 @@
-//! Operations for call transcripts.
+//! Operations for call transcripts and generated summaries.
 
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -16,6 +16,12 @@ operations! {
     /// Queues a recording for transcription. The result replaces an existing transcript.
     transcript_request(id): POST "/v1/recordings/{id}/transcript" -> _,
         "transcript request" [Internal, No, No], Standard, errors [404, 409, 503];
+    /// Returns the generated summary of a call or conversation.
+    summary_show(id): GET "/v1/summaries/{id}" -> ContactSummary,
+        "summary show" [Queues, Client, Own], Standard, errors [404];
+    /// Corrects a summary, which is then never regenerated. An agent must have handled the contact.
+    summary_correct(id): PUT "/v1/summaries/{id}" body(SummaryCorrection) -> ContactSummary,
+        "summary correct" [Queues, No, Own], Standard, errors [400, 404];
 }
 
 /// Search parameters.

@@ -23,6 +23,7 @@ mod fax;
 mod idempotency;
 pub mod in_process;
 mod ivr;
+mod languages;
 mod listen;
 mod manual;
 mod openapi;

@@ -89,6 +89,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/softphone.js"
     "desk/stage.js"
     "desk/store.js"
+    "desk/summary.js"
     "desk/thread-actions.js"
     "desk/thread-details.js"
     "desk/thread-list.js"
@@ -100,6 +101,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/ui.js"
     "desk/viewer.js"
     "desk/voicemail.js"
+    "desk/waiting.js"
     "desk/wrap-up.js"
     "embed.html"
     "embed.css"
@@ -109,13 +111,18 @@ pub(super) static FILES: &[StaticAsset] = files![
     "embed/popup.js"
     "embed/storage.js"
     "login.js"
+    "login/account.js"
+    "login/forms.js"
+    "login/invite.js"
+    "login/login.js"
+    "login/style.css"
     "link.js"
     "retry.js"
     "dom.js"
     "say.js"
-    "en.js"
-    "zh.js"
-    "page.css"
+    "language.js"
+    "navigation.js"
+    "theme.css"
     "agent.css"
     "inbox.css"
     "portal.html"
@@ -256,10 +263,10 @@ pub async fn addresses(Bypass(context): Bypass) -> Json<Vec<String>> {
 }
 
 /// Allows cross-origin requests (CORS). They still need a token, which browsers never add automatically. Paths outside
-/// `/v1/` are excluded, since some of them need no token.
+/// `/v1/` are excluded, since some of them need no token; the pages' texts are public.
 pub async fn cors(request: Request, next: Next) -> Response {
-    let headers = request.headers();
-    if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
+    let (headers, path) = (request.headers(), request.uri().path());
+    if !headers.contains_key(header::ORIGIN) || !(path.starts_with("/v1/") || path == "/page/language.json") {
         return next.run(request).await;
     }
     let is_preflight =
@@ -291,11 +298,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-
-    fn asset_text(name: &str) -> &'static str {
-        let file = FILES.iter().find(|file| file.name == name);
-        file.expect("the file exists").text
-    }
 
     #[test]
     fn pages_have_no_external_hosts_or_injection_sinks() {
@@ -343,28 +345,6 @@ mod tests {
         }
         for library in LIBRARIES {
             assert!(used.contains(library.name), "{} is unused", library.name);
-        }
-    }
-
-    /// The message keys in a translation file.
-    fn message_keys(file: &str) -> BTreeSet<&'static str> {
-        let lines = asset_text(file).lines().filter_map(|line| line.split_once(": "));
-        let names = lines.map(|(name, _)| name.trim());
-        names.filter(|name| !name.starts_with("//")).collect()
-    }
-
-    #[test]
-    fn translations_cover_every_message_key() {
-        let known = message_keys("en.js");
-        assert!(known.len() > 50, "{known:?}");
-        assert_eq!(known, message_keys("zh.js"));
-        for StaticAsset { name, text } in FILES {
-            for marker in ["say('", "data-say=\"", "data-hint=\""] {
-                for rest in text.split(marker).skip(1) {
-                    let key = rest.split(['"', '\'']).next().unwrap_or_default();
-                    assert!(known.contains(key), "{name} shows \"{key}\"");
-                }
-            }
         }
     }
 

@@ -114,6 +114,7 @@ fn declared_router(context: Arc<NodeContext>) -> Router {
         .route("/review", pages::page("review.html"))
         .route("/review/", pages::page("review.html"))
         .route("/review/{id}", pages::page("review.html"))
+        .route("/page/language.json", get(super::languages::serve))
         .route("/page/{*name}", get(pages::serve_asset))
         .merge(super::embed::routes())
         .merge(conversation::chat::static_routes())

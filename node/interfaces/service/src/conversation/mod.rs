@@ -5,6 +5,7 @@
 
 pub mod attachment_sync;
 pub mod chat_limits;
+pub mod formatting;
 pub mod participant_mask;
 pub mod presence;
 pub mod presence_monitor;

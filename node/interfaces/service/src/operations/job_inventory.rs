@@ -155,7 +155,7 @@ impl<'a> Inventory<'a> {
         let source = match queue.kind {
             JobKind::Message => Some(self.messages(queue, is_open)),
             _ if !is_open => None,
-            JobKind::Case => None,
+            JobKind::Case | JobKind::Summary => None,
             JobKind::Webhook => self.events(queue),
             JobKind::Crm => Some(self.write_backs(queue)),
             JobKind::Voicemail | JobKind::Fax => Some(self.mail(queue)),

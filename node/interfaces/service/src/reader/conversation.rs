@@ -1,19 +1,22 @@
 //! Conversations and their messages.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_model::conversation::{
-    Attachment, AttachmentRow, CloseReason, ConversationAction, ConversationRow, Medium, Message, MessageId,
-    MessageSender, OutboundMessage, WakeTopic, read,
+    Attachment, AttachmentRow, CloseReason, ComposeDraft, ComposeDraftRow, ConversationAction, ConversationChange,
+    ConversationRow, Medium, Message, MessageId, MessageSender, OutboundMessage, WakeTopic, read,
 };
 use strowger_model::ids::{AgentId, InteractionId};
+use strowger_model::security::ownership::NameKind;
 use strowger_model::time::TimeMs;
 use strowger_platform::masking::HIDDEN;
 use strowger_platform::operator_error::code;
+use strowger_state::tables::conversations::COMPOSE_DRAFT;
 use tokio::time::{Instant, timeout_at};
 
 use super::Reader;
@@ -47,6 +50,7 @@ impl Reader {
                 HIDDEN.clone_into(text);
             }
         }
+        conversation.labels.retain(|_| !self.mask.redacts_content());
         for address in conversation.claimed.iter_mut().chain([&mut conversation.address]) {
             if let Some(at) = address.rfind('@').filter(|_| !self.mask.shows_numbers()) {
                 address.replace_range(..at, HIDDEN);
@@ -121,12 +125,17 @@ impl Reader {
         after: u32,
         limit: usize,
     ) -> Result<Vec<api::ConversationMessage>, ApiError> {
-        let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
+        let page = conversation::messages(&self.context, row.id, after, limit).await?;
         let mask = ParticipantMask::new(self.rows(), row, self.mask.level());
-        for message in &mut page {
+        let render = |mut message: Message| {
+            let mut subject = view::conversation::changed_subject(row, &message).map(str::to_owned);
+            if let Some(subject) = &mut subject {
+                mask.redact(subject);
+            }
             mask.redact_content(&mut message.content);
-        }
-        Ok(page.into_iter().map(|message| self.render_message(message)).collect())
+            api::ConversationMessage { subject, ..self.render_message(message) }
+        };
+        Ok(page.into_iter().map(render).collect())
     }
 
     pub fn render_message(&self, mut message: Message) -> api::ConversationMessage {
@@ -227,6 +236,32 @@ impl Reader {
         Ok(found.iter().take(limit).map(|row| self.conversation(row)).collect())
     }
 
+    /// The waiting conversations that the principal may pick, if that is an agent.
+    pub fn pickable_conversations(&self) -> BTreeSet<InteractionId> {
+        let (agent, state) = (self.agent(), self.state());
+        let can_pick = |row: &&ConversationRow| {
+            row.assignee().is_none() && agent.as_ref().is_some_and(|agent| state.pick_rejection(row, agent).is_none())
+        };
+        state.conversations.values().filter(can_pick).map(|row| row.id).collect()
+    }
+
+    /// Commits a change of the principal's own notices or draft.
+    pub async fn change_own_inbox(&self, change: ConversationChange) -> Result<(), ApiError> {
+        self.require_level(4, "notices and drafts of new messages")?;
+        self.check_rate_limit()?;
+        conversation::propose(&self.context, change).await.map(drop)
+    }
+
+    /// The principal's own draft of a new message.
+    pub fn compose_draft(&self) -> ComposeDraft {
+        let read = |agent: AgentId| {
+            let tenant = self.tenant();
+            let generation = self.state().ownership_history(&tenant).generation_of(NameKind::Agent, agent.as_str());
+            Some(COMPOSE_DRAFT.read(self.rows(), &ComposeDraftRow::key(&tenant, &agent, generation))?.draft)
+        };
+        self.agent().and_then(read).unwrap_or_default()
+    }
+
     /// An agent's inbox. If its version still equals `after`, waits for a change (long polling).
     pub async fn inbox(&self, id: AgentId, after: Option<String>) -> Result<api::AgentInbox, ApiError> {
         let deadline = Instant::now() + TIMEOUT;
@@ -269,11 +304,25 @@ impl Reader {
             agent.queues(Some(spec)).any(|queue| account.queues().any(|account_queue| account_queue == queue))
         });
         let revisions: Vec<_> = rows.iter().map(|row| (row.id.0, row.revision, self.chat_presence(row))).collect();
-        let version = blake3::hash(&strowger_model::encoding::encode(&(revisions, agent.inbox.away)));
+        let can_pick =
+            agent.queues(Some(spec)).any(|queue| site.queues.get(queue).is_some_and(|spec| spec.allow_picking));
+        let version = (revisions, agent.inbox.away, can_pick, &agent.inbox.notices);
+        let version = blake3::hash(&strowger_model::encoding::encode(&version));
+        let notices = agent.inbox.notices.iter().filter_map(|notice| {
+            self.with_queue_history().row::<ConversationRow>(notice.conversation)?;
+            Some(api::InboxNotice {
+                interaction: notice.conversation.into(),
+                cause: notice.cause.as_str().to_owned(),
+                by: self.colleague_name(Some(&notice.by)).unwrap_or_else(|| notice.by.clone()),
+                at: notice.at.into(),
+            })
+        });
         let (rows, owned): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.assignee() == Some(id));
         Ok(api::AgentInbox {
             version: format!("v_{:.16}", version.to_hex().as_str()),
             away: agent.inbox.away,
+            can_pick,
+            notices: notices.collect(),
             capacity: Medium::ALL.map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64)).into(),
             accounts: accounts.map(|(id, _)| id.to_string()).collect(),
             owned: owned.iter().map(|row| self.conversation(row)).collect(),

@@ -158,7 +158,8 @@ impl Reader {
         let interactions = contacts.iter().filter_map(|(key, row)| {
             let cursor = key.get(timeline.len()..).unwrap_or_default();
             let contact: Interaction = decode_row(row)?;
-            Some(view::crm::interaction(cursor, &contact))
+            let summary = view::quality::summary::timeline_summary(rows, &contact).filter(|_| !mask.redacts_names());
+            Some(api::Interaction { summary, ..view::crm::interaction(cursor, &contact) })
         });
         let mut segmentation = view::crm::customer_profile(&site, &customer);
         mask.redact_profile(&mut segmentation);

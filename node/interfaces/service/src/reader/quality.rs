@@ -10,6 +10,7 @@ use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::Role;
 use strowger_model::time::TimeMs;
 use strowger_model::training::TrainingRow;
+use strowger_model::transcript::summary::{DraftRating, SummaryRow};
 use strowger_platform::masking::HIDDEN;
 
 use super::Reader;
@@ -25,6 +26,12 @@ impl Reader {
         if row.state == ReviewState::Calibrating {
             detail.evaluations.retain(|evaluation| evaluation.by == self.name);
             detail.comments.retain(|comment| comment.by == self.name);
+        }
+        if row.state == ReviewState::Pending && matches!(self.role, Role::Admin | Role::Supervisor) {
+            let summary = self.row_by_key::<SummaryRow>(&row.work.contact.number().to_be_bytes());
+            let ratings = summary.and_then(|mut summary| summary.drafts.remove(&row.id)).unwrap_or_default();
+            let view = |DraftRating { criterion, rating, quote }| api::DraftRating { criterion, rating, quote };
+            detail.draft = ratings.into_iter().map(view).collect();
         }
         if self.role == Role::Reader {
             detail.replies.clear();

@@ -17,9 +17,9 @@ use strowger_model::outbound::campaign::CampaignRow;
 use strowger_model::outbound::list::LeadList;
 use strowger_model::outbound::task::{OptOut, Task, read_task};
 use strowger_model::ports::Table;
-use strowger_model::quality::ReviewRow;
 use strowger_model::quality::score::ScoreRow;
 use strowger_model::quality::store::read_review;
+use strowger_model::quality::{Contact, ReviewRow};
 use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::{Role, TokenRow};
 use strowger_model::security::user::UserRow;
@@ -28,6 +28,7 @@ use strowger_model::targets::canary::CanaryRow;
 use strowger_model::training::TrainingRow;
 use strowger_model::transcript::TranscriptRow;
 use strowger_model::transcript::phrase_match::mask_digits;
+use strowger_model::transcript::summary::SummaryRow;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_state::State;
 use strowger_state::table::StateRow;
@@ -140,6 +141,12 @@ disk_rules! {
     ReviewRow: calls::REVIEW, VisibilityRule::If(|viewer, row| viewer.can_view_review(row));
     ScoreRow: calls::QUALITY_SCORE, VisibilityRule::If(|viewer, row| viewer.scope.can_view_score(viewer.rows(), row));
     ShiftRow: acd::SHIFT, VisibilityRule::If(|viewer, row| viewer.can_view(ScopedResource::Agent(row.agent.as_str())));
+    // Agents cannot read transcripts, so this follows the CDR rather than the recording.
+    SummaryRow: calls::SUMMARY, VisibilityRule::If(|viewer, row| match row.contact {
+        Contact::Call(id) => viewer.row::<CdrRow>(id).is_some(),
+        Contact::Conversation(id) => viewer.row::<ConversationRow>(id).is_some(),
+        Contact::Training(_) => false,
+    }), mask_summary;
     Task: acd::TASK, VisibilityRule::If(|viewer, row| viewer.site().is_ok_and(|site| viewer.scope.can_view_task(&site, row)));
     TrainingRow: calls::TRAINING, VisibilityRule::If(|viewer, row| viewer.scope.can_view_training(row.call, &row.training));
     TranscriptRow: calls::TRANSCRIPT, VisibilityRule::Parent, mask_transcript;
@@ -214,6 +221,13 @@ fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
         row.utterances.iter_mut().for_each(|utterance| HIDDEN.clone_into(&mut utterance.text));
     } else if !mask.shows_numbers() {
         mask_digits(&mut row.utterances, DIGITS_MIN);
+    }
+}
+
+fn mask_summary(row: &mut SummaryRow, mask: &Mask) {
+    if mask.redacts_names() || mask.redacts_content() {
+        let quotes = row.drafts.values_mut().flatten().map(|rating| &mut rating.quote);
+        quotes.chain([&mut row.text]).filter(|text| !text.is_empty()).for_each(|text| HIDDEN.clone_into(text));
     }
 }
 

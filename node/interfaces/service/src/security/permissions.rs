@@ -14,7 +14,7 @@ const TEAM_LEAD: &[&str] = &[
     "call list", "call show", "call listen", "call hangup", "call outcome", "call note", "call history page", "cdr",
     "interaction list", "interaction show", "interaction transcript", "interaction attachment", "interaction preview",
     "case list", "case show", "case open", "case edit", "case count", "case kinds", "appointment",
-    "review", "recording", "transcript show", "transcript search", "training call", "training list", "training report",
+    "review", "recording", "summary", "transcript show", "transcript search", "training call", "training list", "training report",
     "figures", "overview", "board", "console updates", "queue list", "alarm list", "events", "search", "faq list",
     "queue show", "report html", "report page", "report saved", "report run",
     "cluster show", "clock show", "ca export", "node addresses", "description of the interface",

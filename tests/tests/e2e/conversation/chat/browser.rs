@@ -139,10 +139,10 @@ fn wrap_up(agent: &mut Browser) {
     agent.fill("#thread-note", "Sent the terms");
     agent.eval("document.getElementById('thread-outcome').focus()");
     agent.press("o");
-    agent.click("#language");
+    agent.select_language("zh");
     await_state(agent, "会话中");
     agent.assert_accessible("chat-zh");
-    agent.click("#language");
+    agent.select_language("en");
     agent.click("#thread-close");
 }
 

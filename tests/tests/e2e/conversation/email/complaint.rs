@@ -301,9 +301,9 @@ fn resend_and_close(provider: &Provider, li: &mut Browser) {
     li.click("#owned-pending .item");
     await_property(li, ":focus", "id", "reply");
     li.wait_for_text_in(DEADLINE, "#transcript", "mailbox full");
-    li.click("#language");
+    li.select_language("zh");
     li.assert_accessible("complaint-9-pending-zh");
-    li.click("#language");
+    li.select_language("en");
     li.click("#thread-resume");
     await_property(li, "#thread-resume", "id", Value::Null);
     li.click("#transcript .resend");

@@ -4,7 +4,7 @@ use strowger_tests::browser;
 use strowger_tests::poll::DEADLINE;
 
 use super::{ACCOUNT, PASSWORD, Provider, configure, mail};
-use crate::desktop::shift::open_desktop;
+use crate::desktop::shift::{open_desktop, open_desktop_in_state};
 
 #[test]
 #[ignore = "make test-long PART=browser"]
@@ -36,23 +36,15 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     page.wait_for_text_in(DEADLINE, "#sent", "E-mail · Sent");
     page.assert_accessible("email");
 
-    write_draft(&mut page);
-    let first = super::expect_received(&cluster, "Where is my order");
-    let id = super::field(&first, "interaction");
-    assert_eq!(cluster.command(&["interaction", "delete", id, "--yes"]).0, 0);
-    expect_no_draft(&mut page);
-
-    write_draft(&mut page);
-    page.eval("sessionStorage.user = 'another agent'");
-    page.reload();
-    expect_no_draft(&mut page);
-
-    write_draft(&mut page);
-    page.click("#who");
-    page.click("#log-out");
-    page.wait_for_text_in(DEADLINE, "dialog", "has not been sent");
-    page.click("#choice-1");
-    expect_no_draft(&mut page);
+    page.click("#do-compose");
+    page.fill("#compose-text", "Confidential");
+    page.wait_for_text_in(DEADLINE, "dialog", "Saved");
+    assert_eq!(page.eval("JSON.stringify([localStorage, sessionStorage]).includes('Confidential')"), false);
+    let mut elsewhere = open_desktop_in_state(&cluster, &chromium, "Ready");
+    elsewhere.click("#do-compose");
+    super::eventually(DEADLINE, "the draft appears in another browser", || {
+        (elsewhere.eval("document.getElementById('compose-text')?.value") == "Confidential").then_some(())
+    });
 }
 
 #[test]
@@ -91,17 +83,4 @@ fn drafts_and_unread_messages_are_not_lost() {
     });
     page.click("#thread-pending");
     page.wait_for_text(DEADLINE, "· Pending");
-}
-
-const HAS_DRAFT: &str = "JSON.stringify([localStorage, sessionStorage]).includes('Confidential')";
-
-fn write_draft(page: &mut browser::Browser) {
-    page.click("#do-compose");
-    page.fill("#compose-text", "Confidential");
-    page.press("Escape");
-    assert_eq!(page.eval(HAS_DRAFT), true);
-}
-
-fn expect_no_draft(page: &mut browser::Browser) {
-    super::eventually(DEADLINE, "the draft is deleted", || (page.eval(HAS_DRAFT) == false).then_some(()));
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use self::Protocol::{Bot, Messenger, S3, Sip, Smpp, Smtp, SpeechToText, Twilio, Webhook};
+use self::Protocol::{Bot, LanguageModel, Messenger, S3, Sip, Smpp, Smtp, SpeechToText, Twilio, Webhook};
 use self::Source::{Campaign, Dialer, Job, Outbox};
 
 /// The number of items of each kind: one that the fault hits, plus the three needed to attribute failures to the
@@ -17,7 +17,7 @@ pub const CASE: Source = Job("case");
 /// The name of the case action kind whose webhook does not deduplicate, so that it must be sent at most once.
 pub const CASE_ONCE: &str = "case_once";
 
-pub static KINDS: [Kind; 21] = [
+pub static KINDS: [Kind; 22] = [
     kind("ordered", Job("webhook"), Webhook, "SW0672", 101),
     kind("concurrent", Job("webhook"), Webhook, "SW0672", 102),
     kind("crm", Job("crm"), Webhook, "SW0665", 103),
@@ -39,6 +39,7 @@ pub static KINDS: [Kind; 21] = [
     kind("predictive", Dialer, Sip, "SW0634", 117),
     kind("case_idempotent", CASE, Webhook, "SW1288", 118),
     kind(CASE_ONCE, CASE, Webhook, "SW1288", 119),
+    kind("summary", Job("summary"), LanguageModel, "SW0791", 120),
 ];
 
 pub struct Kind {
@@ -68,6 +69,7 @@ pub enum Protocol {
     Webhook,
     Messenger,
     SpeechToText,
+    LanguageModel,
     S3,
     Twilio,
     Smtp,
@@ -136,7 +138,7 @@ impl Kind {
 
     fn provider_sections(&self) -> String {
         let (name, address) = (self.name, self.address());
-        let endpoint = format!("'http://{address}/v1'; inside = true; secret_file = 'secret'");
+        let endpoint = format!("'http://{address}/v1'; allow_private = true; secret_file = 'secret'");
         let account = "queue = 'main'; password_file = 'password'";
         let sms = format!("{account}; user = '{name}'; from = '10690'");
         let trunk = format!(
@@ -157,6 +159,14 @@ impl Kind {
             (_, S3) => return String::new(),
             (_, Webhook) => ("crm", format!("calls = {endpoint}; queues = ['main']")),
             (_, SpeechToText) => ("transcription", format!("url = {endpoint}")),
+            (_, LanguageModel) => {
+                return self.section("summary", &format!("url = {endpoint}; model = 'any'; queues = ['{name}']"))
+                    + &self.section("connector", &format!("url = {endpoint}; queue = '{name}'"))
+                    + &self.section("queue", "wrap_s = 0")
+                    + &format!(
+                        "[[extension]]\nrange = '2120'\n[[agent]]\nid = '{name}'\nqueues = ['{name}']\nextension = '2120'\nsigned_in = true\n"
+                    );
+            }
             (_, Messenger) => ("connector", format!("url = {endpoint}; queue = 'main'")),
             (_, Smtp) => ("email", format!("{account}; smtp = 'smtp://{address}'; address = '{name}@example.com'")),
             (_, Smpp) => ("sms", format!("{sms}; url = 'smpp://{address}'")),

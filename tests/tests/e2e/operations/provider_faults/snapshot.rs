@@ -98,7 +98,7 @@ impl Snapshot {
             recipient_in(text(&rows.iter().find(|row| row["id"] == job["entity"])?[field]))
         };
         let name = match text(&job["kind"]) {
-            "message" => party(&self.conversations, "address"),
+            "message" | "summary" => party(&self.conversations, "address"),
             "transcription" => party(&self.recordings, "from"),
             _ => None,
         };

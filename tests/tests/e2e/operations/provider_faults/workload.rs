@@ -21,6 +21,7 @@ use crate::fax::server::gateway::{Gateway, Media};
 use crate::fax::server::pages;
 
 const SITE: &str = "provider-faults.toml";
+const SECRET: &str = "0123456789abcdef0123456789abcdef";
 const DAY_S: u64 = 86_400;
 /// Long enough for the greeting, the beep and the shortest accepted voicemail, plus a margin.
 const TALK_TIME: Duration = Duration::from_secs(6);
@@ -125,6 +126,7 @@ impl Workload {
         let to = kind.recipient(item);
         let (path, body) = match (kind.source, kind.protocol) {
             (CASE, _) => ("/v1/cases", json!({"kind": kind.name})),
+            (_, Protocol::LanguageModel) => return self.handle_conversation(kind, item),
             (Source::Job(_), _) => return,
             (Source::Outbox, protocol) => {
                 let subject = if protocol == Protocol::Smtp { "Order" } else { "" };
@@ -136,6 +138,19 @@ impl Workload {
         let response = self.cluster.api(1).post(path, &body).expect("node 1 is up");
         assert!(response.status < 300, "{body}: {}", response.text);
     }
+
+    /// Long numbers are masked, so the text is only the item's index.
+    fn handle_conversation(&self, kind: &Kind, item: u8) {
+        let (api, path) = (self.cluster.api(1), format!("/connectors/{}/messages", kind.name));
+        let message = json!({"id": item.to_string(), "from": kind.recipient(item), "text": item.to_string()});
+        let received = api.with_token(SECRET).post(&path, &message).expect("node 1 is up");
+        let path = format!("/v1/interactions/{}/commands", received.json["interaction"].as_str().expect("an id"));
+        for command in ["accept", "close"] {
+            eventually(PHASE_TIMEOUT, command, || {
+                api.post(&path, &json!({"type": command})).ok().filter(|response| response.status == 200)
+            });
+        }
+    }
 }
 
 /// Appends the cells' sections to the site file and returns the node settings as environment variables.
@@ -143,7 +158,7 @@ fn configure(directory: &Path, cells: &[Arc<Provider>]) -> Environment {
     let mut site = fs::read_to_string(directory.join(SITE)).expect("the fixture");
     site.extend(cells.iter().map(|cell| cell.kind.site_sections()));
     fs::write(directory.join(SITE), site).expect("writable");
-    fs::write(directory.join("secret"), "0123456789abcdef0123456789abcdef").expect("writable");
+    fs::write(directory.join("secret"), SECRET).expect("writable");
     let password = directory.join("password");
     fs::write(&password, "secret12").expect("writable");
     tone::write_wav(&directory.join("notice.wav"), GREETING_HZ, 60);

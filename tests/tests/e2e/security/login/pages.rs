@@ -39,7 +39,7 @@ fn user_accepts_invitation_enables_totp_and_logs_in() {
     page.click("#logout button");
     page.wait_for_text(DEADLINE, "Forgot your password?");
 
-    page.click("#language");
+    page.select_language("zh");
     page.wait_for_text(DEADLINE, "用户名");
     submit(page, &[("#user", "sue"), ("#password", "wrong")], "用户名或密码不正确");
     page.assert_accessible("login-zh");

@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use jiff::tz::TimeZone;
 use strowger_api::{Cdr, ops};
-use strowger_background::reporting::format::{NONE, duration, translator, url};
+use strowger_background::reporting::format::{NONE, date_pattern, duration, translator, url};
 use strowger_formats::document::{Cell, Document, Field, Form, Section, Table};
 use strowger_model::ids::AgentId;
 use strowger_model::ivr::announcement::Language;
@@ -70,7 +70,9 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         language: t("en", "zh-CN"),
         title: t("Call history", "通话记录").to_owned(),
         subtitle: filters.collect::<Vec<_>>().join(" · "),
-        navigation: navigation(language, |other| link(&query, &[("language", other.as_str())])),
+        navigation: navigation(&reader, strowger_api::ops::call_history_page::OPERATION.path, language, |other| {
+            link(&query, &[("language", other.as_str())])
+        }),
         form: Some(form(&query, &zone, language)),
         ..Document::default()
     };
@@ -179,7 +181,7 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
     let is_playable = !call.recordings.is_empty()
         && ops::recording_export::OPERATION.permits(reader.role, &reader.scope)
         && reader.find_recording(&call.call).is_ok();
-    let started = format_local(&call.started_at, zone, "%Y-%m-%d %H:%M");
+    let started = format_local(&call.started_at, zone, &format!("{} %H:%M", date_pattern(language)));
     let player = Cell {
         audio: Some(ops::recording_export(&call.call).to_string()),
         ..Cell::new(format!("{started} {}", call.from))

@@ -59,8 +59,8 @@ async fn execute(
     seen: Option<u32>,
 ) -> Result<api::Conversation, ApiError> {
     let row: ConversationRow = match command {
-        // The state machine checks that the agent is handling one of the two conversations.
-        Command::Merge { .. } => reader.with_queue_history().find(id)?,
+        // The state machine checks that the agent may pick it, or is handling one of the merged conversations.
+        Command::Merge { .. } | Command::Pick => reader.with_queue_history().find(id)?,
         _ => reader.find(id)?,
     };
     let (verb, action) = translate_command(reader, &row, command)?;
@@ -69,6 +69,9 @@ async fn execute(
         Action::Pending | Action::Snooze(_) | Action::Resume | Action::Assign(_) | Action::Merge(_) | Action::Spam
     ) {
         reader.require_level(3, &format!("`{verb}`"))?;
+    }
+    if matches!(action, Action::Pick | Action::Label { .. }) {
+        reader.require_level(4, &format!("`{verb}`"))?;
     }
     set_audit_target(&match &action {
         Action::Merge(into) => format!("{verb} {} into {into}", row.id),
@@ -95,6 +98,8 @@ fn translate_command(
             ("script", Action::Script(script, answers))
         }
         Command::Decline => ("decline", Action::Decline),
+        Command::Pick => ("pick", Action::Pick),
+        Command::Label { add, remove } => ("label", Action::Label { add: labels(&add)?, remove: labels(&remove)? }),
         Command::Transfer { queue, agent } => ("transfer", transfer(reader, queue, agent)?),
         Command::Link { customer, case } => ("link", link(reader, customer, case)?),
         Command::Pending => ("pending", Action::Pending),
@@ -117,6 +122,17 @@ fn translate_command(
         Command::Retry { seq, to, replaces } => ("retry", reader.retry_action(row, seq, to, replaces)?),
         Command::Dismiss { seq } => ("dismiss", Action::Dismiss(seq)),
     })
+}
+
+/// Normalises labels here, because Unicode tables differ between software versions.
+fn labels(typed: &[String]) -> Result<Vec<String>, ApiError> {
+    let normalise = |label: &String| match label.trim() {
+        text if text.is_empty() || text.contains(|c: char| c.is_control() || c == ',') => {
+            Err(ApiError::bad_request(format!("invalid label {label:?}"), "use one line of text without commas"))
+        }
+        text => Ok(text.to_lowercase()),
+    };
+    typed.iter().map(normalise).collect()
 }
 
 fn transfer(reader: &Reader, queue: Option<String>, agent: Option<String>) -> Result<Action, ApiError> {

@@ -30,6 +30,7 @@ fn has_state(row: &ConversationRow, state: &str) -> bool {
 fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
     query.state.as_deref().is_none_or(|state| has_state(row, state))
         && query.owner.as_deref().is_none_or(|id| row.owner_id().is_some_and(|linked| linked.as_str() == id))
+        && query.label.as_ref().is_none_or(|label| row.labels.contains(label))
         && query.channel.as_deref().is_none_or(|name| name == row.medium().as_str())
         && query.account.as_deref().is_none_or(|name| name == row.account.as_str())
         && query.queue.as_deref().is_none_or(|name| row.attribution().has_queue(name))
@@ -47,6 +48,7 @@ fn index_query(reader: &Reader, query: &ConversationQuery) -> search::Query {
     let attributes = [
         (Field::Channel, query.channel.clone()),
         (Field::Account, query.account.clone()),
+        (Field::Label, query.label.clone()),
         (Field::Queue, query.queue.clone()),
         (Field::Agent, query.agent.clone()),
         (Field::Case, case.map(|id| id.to_string())),
@@ -77,24 +79,30 @@ pub async fn list(
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
     let period = parse_range(filter.from.as_deref(), filter.to.as_deref(), &reader.zone())?;
     if filter.address.is_some() && !reader.mask.shows_numbers()
-        || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.redacts_content()
+        || (filter.customer.is_some() || filter.related.is_some() || filter.label.is_some())
+            && reader.mask.redacts_content()
     {
         return Err(reader.forbid("may not search by a masked field"));
     }
     filter.customer = filter.customer.map(|id| reader.follow_merges(&id).to_string());
+    filter.label = filter.label.map(|label| label.trim().to_lowercase());
+    let pickable = (filter.pickable == Some(true)).then(|| reader.pickable_conversations());
     let shows_offers = matches!(filter.state.as_deref(), None | Some("open" | "offered" | "active"));
     reader.report_list_poll(filter.agent.as_deref().filter(|_| shows_offers)).await;
     let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all" | "spam"));
-    let reader = match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() {
-        true => reader.with_queue_history(),
-        false => reader,
-    };
+    let reader =
+        match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() || pickable.is_some() {
+            true => reader.with_queue_history(),
+            false => reader,
+        };
     let related = filter.related.as_deref().map(|id| reader.find::<ConversationRow>(id)).transpose()?;
     let found = reader.blocking(move |reader| {
         let party = related.as_ref().map(|row| party_query(reader, row));
         let closed = with_closed.then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
         reader.conversations(before, limit, period, closed, |row| {
-            matches_filter(&filter, row) && related.as_ref().is_none_or(|other| is_related(row, other))
+            matches_filter(&filter, row)
+                && pickable.as_ref().is_none_or(|ids| ids.contains(&row.id))
+                && related.as_ref().is_none_or(|other| is_related(row, other))
         })
     });
     let found = found.await??;

@@ -45,7 +45,20 @@ pub async fn send(
     reader.check_rate_limit()?;
     let sender = if new.note { MessageSender::Note(author(&reader)) } else { MessageSender::Agent(author(&reader)) };
     let envelope = reader.reply_envelope(&row, &new)?;
-    let content = build_content(&reader, new.text, new.attachments, envelope)?;
+    let mut content = build_content(&reader, new.text, new.attachments, envelope)?;
+    if !new.mentions.is_empty() {
+        if !new.note {
+            return Err(ApiError::bad_request("only an internal note can have `mentions`", "set `note` to true"));
+        }
+        reader.require_level(4, "`mentions`")?;
+        content.mentions = new.mentions.into_iter().map(Into::into).collect();
+    }
+    if new.formatted {
+        if new.note || row.medium() != Medium::Email {
+            return Err(ApiError::bad_request("only an e-mail can be formatted", "omit `formatted`"));
+        }
+        content.html = conversation::formatting::to_html(&content.text);
+    }
     let action = Action::Send { sender, content, dedup: dedup_key(&reader, new.id) };
     Ok(Json(reader.render_message(reader.reply(&row, action).await?)))
 }

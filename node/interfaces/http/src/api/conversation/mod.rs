@@ -1,5 +1,6 @@
 //! The conversation API for agents and supervisors: its routes, and the operations on a single conversation.
 
+pub mod agent_work;
 pub mod attachments;
 pub mod chat;
 pub mod commands;
@@ -39,6 +40,9 @@ routes! {
     interaction_delete => remove,
     interaction_problems => lists::problems,
     interaction_inbox => lists::inbox,
+    interaction_dismiss_notice => agent_work::dismiss_notice,
+    interaction_compose_draft => agent_work::draft,
+    interaction_save_compose_draft => agent_work::save_draft,
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Conversation>, ApiError> {

@@ -13,6 +13,7 @@ use strowger_background::reporting::overview::{self, Request};
 use strowger_background::reporting::statements::site_language;
 use strowger_formats::document::{Cell, Document, Field, Form};
 use strowger_model::ivr::announcement::Language;
+use strowger_model::security::access::Role;
 use strowger_model::time::TimeMs;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
@@ -70,8 +71,9 @@ pub async fn page(
             (Document { title, language: t("en", "zh-CN"), ..Document::default() }, Some(error))
         }
     };
-    document.navigation =
-        navigation(language, |other| report_link(&selection, PATH, &selected_period(&selection), &selection.by, other));
+    document.navigation = navigation(&reader, PATH, language, |other| {
+        report_link(&selection, PATH, &selected_period(&selection), &selection.by, other)
+    });
     document.form = Some(form(&reader, &selection, language));
     respond(document, error).await
 }
@@ -187,19 +189,30 @@ pub(crate) fn language(reader: &Reader, requested: &str, headers: &HeaderMap) ->
         .ok_or_else(|| ApiError::bad_request(format!("unsupported language \"{requested}\""), "use en or zh"))
 }
 
-/// Links to the supervisor's pages. `translated` gives the current page's URL in another language.
-pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> String) -> Vec<Cell> {
+/// The links of `navigation.js` for the roles that see reports. `translated` gives this page's URL in another language.
+pub(crate) fn navigation(
+    reader: &Reader,
+    current: &str,
+    language: Language,
+    translated: impl Fn(Language) -> String,
+) -> Vec<Cell> {
     let t = translator(language);
-    let page = |path| Some(url(path, [("language", language.as_str())]));
+    let page = |text, path| Cell {
+        is_current: path == current,
+        ..Cell::link(text, Some(url(path, [("language", language.as_str())])))
+    };
     let other = if language == Language::En { Language::Zh } else { Language::En };
-    vec![
-        Cell::link(t("Report", "报表"), page(PATH)),
-        Cell::link(t("Call history", "通话记录"), page(ops::call_history_page::OPERATION.path)),
-        Cell::link(t("Reviews", "质检"), Some("/review".to_owned())),
+    let mut links = vec![
+        page(t("Report", "报表"), PATH),
+        page(t("Call history", "通话记录"), ops::call_history_page::OPERATION.path),
+    ];
+    links.extend((reader.role != Role::Reader).then(|| Cell::link(t("Reviews", "质检"), Some("/review".to_owned()))));
+    links.extend([
         Cell::link(t("Wallboard", "监控大屏"), Some("/wall".to_owned())),
         Cell::link(t("Account", "账户"), Some("/account".to_owned())),
         Cell::link(t("中文", "English"), Some(translated(other))),
-    ]
+    ]);
+    links
 }
 
 /// Renders a page. An error is shown on the page and sets the status, so that the user can correct the form.

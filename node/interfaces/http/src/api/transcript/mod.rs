@@ -1,5 +1,7 @@
 //! Transcripts: reading, search, and on-demand transcription. Access to a recording implies access to its transcript.
 
+mod summaries;
+
 use std::time::{Duration, Instant};
 
 use axum::Json;
@@ -26,6 +28,8 @@ routes! {
     transcript_search => search,
     transcript_show => show,
     transcript_request => request,
+    summary_show => summaries::show,
+    summary_correct => summaries::correct,
 }
 
 /// After this time, a search returns its partial results with a cursor.

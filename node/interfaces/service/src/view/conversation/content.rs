@@ -1,12 +1,30 @@
-//! The parts of a message that are shown inline: the new text of a reply without its quotation, and attachment
-//! previews.
+//! The parts of a message that are shown inline: a changed subject, the new text of a reply without its quotation,
+//! and attachment previews.
 
 use strowger_api as api;
-use strowger_model::conversation::{Message, MessageContent, MessageSender, reply_text};
+use strowger_model::conversation::{ConversationRow, Message, MessageContent, MessageSender, reply_text};
 use strowger_model::fax::header;
 
 /// Outlook formats a forward like a quotation, so only the subject tells them apart.
 const FORWARD_PREFIXES: [&str; 8] = ["fw", "fwd", "wg", "tr", "rv", "enc", "转发", "轉寄"];
+
+const REPLY_PREFIXES: [&str; 10] = ["re", "aw", "sv", "antw", "res", "r", "odp", "回复", "回覆", "答复"];
+
+/// A message's own subject, unless it only repeats the conversation's.
+pub fn changed_subject<'m>(row: &ConversationRow, message: &'m Message) -> Option<&'m str> {
+    let subject = message.content.headers.get("subject")?;
+    let topic = without_reply_prefixes(subject);
+    (!topic.is_empty() && topic != without_reply_prefixes(&row.subject)).then_some(subject)
+}
+
+fn without_reply_prefixes(mut subject: &str) -> &str {
+    while let Some((prefix, rest)) = subject.split_once([':', '：'])
+        && REPLY_PREFIXES.iter().any(|known| known.eq_ignore_ascii_case(prefix.trim()))
+    {
+        subject = rest;
+    }
+    subject.trim()
+}
 
 /// The text of an inbound e-mail above its quotation.
 pub(super) fn new_text(message: &Message) -> Option<String> {
@@ -50,6 +68,12 @@ pub(super) fn attachments(content: &MessageContent) -> Vec<api::MessageAttachmen
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_reply_prefixes_are_ignored_in_a_subject() {
+        assert_eq!(without_reply_prefixes("AW: Re : 回复：Order 4711 "), "Order 4711");
+        assert_eq!(without_reply_prefixes("Re: CANCEL: Order 4711"), "CANCEL: Order 4711");
+    }
 
     #[test]
     fn only_a_trailing_quotation_is_folded() {

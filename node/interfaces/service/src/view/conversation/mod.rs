@@ -9,6 +9,7 @@ use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::code;
 use strowger_state::State;
 
+pub use self::content::changed_subject;
 use super::operations::alarms::Finding;
 use crate::conversation::preview::is_raster;
 
@@ -41,6 +42,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         reopened: row.reopened.map(|cause| cause.as_str().to_owned()),
         merged_into: text(row.merged_into),
         merges: u32::try_from(row.merged.len()).unwrap_or(u32::MAX),
+        labels: row.labels.iter().cloned().collect(),
         priority: row.priority,
         offer_ends_at: queue_entry.and_then(|queue_entry| queue_entry.offers.first()).map(|offer| offer.until.into()),
         client: text(row.client.as_ref()),
@@ -78,6 +80,8 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         sender: row.sender.as_str().to_owned(),
         author: text(row.sender.author()),
         author_name: None,
+        subject: None,
+        mentions: row.content.mentions.iter().map(ToString::to_string).collect(),
         text: row.content.text.clone(),
         html: row.content.html.clone(),
         new_text: content::new_text(row),

@@ -116,6 +116,7 @@ pub fn interaction(key: &[u8], row: &Interaction) -> api::Interaction {
         survey: row.survey.clone(),
         outcome: row.outcome.clone(),
         note: Some(row.note.clone()).filter(|note| !note.is_empty()),
+        summary: None,
         offer: row.offer.map(|result| result.as_str().to_owned()),
         script: Some(row.script_paths.clone()).filter(|paths| !paths.is_empty()),
         message: row.voicemail.map(|message| message.to_string()),

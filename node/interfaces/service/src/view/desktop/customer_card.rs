@@ -33,7 +33,7 @@ pub(crate) fn customer_screen_pop(
     let timeline = customer.as_ref().map(|customer| keys::timeline(tenant, &customer.profile.id));
     let contacts = timeline.map(|timeline| rows.scan(Table::Interaction, &timeline, None, limits::DESK_CONTACTS));
     let contacts = contacts.into_iter().flatten();
-    let contacts = contacts.filter_map(|(_, row)| Some(contact(decode_row(&row)?)));
+    let contacts = contacts.filter_map(|(_, row)| Some(contact(rows, decode_row(&row)?)));
     Some(api::DeskScreenPop {
         contacts: contacts.collect(),
         owner: customer.as_ref().and_then(|customer| customer.profile.owner.as_ref().map(ToString::to_string)),
@@ -48,8 +48,9 @@ pub(crate) fn customer_screen_pop(
     })
 }
 
-fn contact(row: Interaction) -> api::DeskContact {
+fn contact(rows: &dyn RowsRead, row: Interaction) -> api::DeskContact {
     api::DeskContact {
+        summary: crate::view::quality::summary::timeline_summary(rows, &row),
         at: row.at.into(),
         id: row.id.into(),
         queue: row.queue.map(|queue| queue.to_string()),

@@ -240,6 +240,7 @@ fn desk_without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) 
         pauses: site.pauses.iter().map(|pause| pause.reason.clone()).collect(),
         wrap_up: wrap_up(site, agent),
         has_stations: !site.records.stations.is_empty(),
+        summaries: !site.summaries.is_empty(),
         voice_only: site.accounts.is_empty() && state.conversations.is_empty(),
         unanswered: agent_activity::unanswered(agent, now),
         last_caller: agent.desktop.last.as_ref().and_then(last_caller),

@@ -23,6 +23,7 @@ pub fn alarm_code(kind: JobKind) -> &'static str {
         JobKind::Voicemail => code::MAIL_REFUSED,
         JobKind::Fax => code::FAX_MAIL,
         JobKind::Report => code::REPORT_FAILED,
+        JobKind::Summary => code::SUMMARY,
         JobKind::Transcription => code::TRANSCRIPTION,
         JobKind::Archive => code::ARCHIVE,
         JobKind::Message => code::CONNECTOR_DOWN,

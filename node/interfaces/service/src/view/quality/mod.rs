@@ -1,5 +1,7 @@
 //! API views of quality reviews.
 
+pub mod summary;
+
 use std::collections::BTreeSet;
 
 use strowger_api as api;
@@ -84,6 +86,7 @@ pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
         text: reply.text.clone(),
     });
     api::ReviewDetail {
+        draft: Vec::new(),
         summary: summary(site, row),
         form: scorecard(&row.scorecard, &row.form),
         evaluations: row.evaluations.iter().map(evaluation).collect(),

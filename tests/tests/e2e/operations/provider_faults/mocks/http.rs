@@ -1,4 +1,4 @@
-//! Mock HTTP providers: a webhook receiver, a messenger bridge, a speech-to-text engine, S3 and Twilio.
+//! Mock HTTP providers: a webhook receiver, a messenger bridge, a speech-to-text engine, a language model, S3 and Twilio.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -7,8 +7,8 @@ use serde_json::json;
 use strowger_tests::mock_server::{Request, Response, serve_http};
 use strowger_tests::tone;
 
-use crate::operations::provider_faults::kinds::Protocol::{Messenger, S3, SpeechToText, Twilio};
-use crate::operations::provider_faults::kinds::{CASE_ONCE, ITEMS, Protocol, caller, recipient_in};
+use crate::operations::provider_faults::kinds::Protocol::{LanguageModel, Messenger, S3, SpeechToText, Twilio};
+use crate::operations::provider_faults::kinds::{CASE_ONCE, ITEMS, Kind, Protocol, caller, recipient_in};
 use crate::operations::provider_faults::provider::{Outage, Provider, RETRY_AFTER, Reply};
 
 /// The status, the provider's error code and its message.
@@ -25,7 +25,7 @@ pub fn error(protocol: Protocol, outage: Outage) -> Error {
         (Outage::Throttled, S3) => (503, "SlowDown", "Reduce your request rate"),
         (Outage::Throttled, _) => (429, "20429", "Too many requests"),
         (Outage::OverQuota, S3) => (403, "QuotaExceeded", "The bucket is full"),
-        (Outage::OverQuota, SpeechToText) => (429, "insufficient_quota", "Quota exceeded"),
+        (Outage::OverQuota, SpeechToText | LanguageModel) => (429, "insufficient_quota", "Quota exceeded"),
         (Outage::OverQuota, Twilio) => (429, "63038", "Daily message limit exceeded"),
         (Outage::OverQuota, _) => (402, "", "Monthly quota exceeded"),
         (Outage::ExpiredCredentials, S3) => (400, "ExpiredToken", "The token has expired"),
@@ -40,6 +40,7 @@ fn rejection(protocol: Protocol) -> Error {
         S3 => (400, "EntityTooLarge", "The object is too large"),
         Twilio => (400, "21211", "Invalid To number"),
         SpeechToText => (400, "invalid_value", "The audio could not be decoded"),
+        LanguageModel => (400, "context_length_exceeded", "The request exceeds the context size"),
         _ => (422, "", "Invalid record"),
     }
 }
@@ -56,7 +57,7 @@ fn render(protocol: Protocol, (status, code, message): Error) -> Response {
     let body = match protocol {
         S3 => format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>"),
         Twilio => json!({"code": code.parse::<u32>().ok(), "message": message, "status": status}).to_string(),
-        SpeechToText => json!({"error": {"code": code, "message": message}}).to_string(),
+        SpeechToText | LanguageModel => json!({"error": {"code": code, "message": message}}).to_string(),
         _ => message.to_owned(),
     };
     Response::new(status, body)
@@ -65,7 +66,7 @@ fn render(protocol: Protocol, (status, code, message): Error) -> Response {
 fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Response> {
     let protocol = cell.kind.protocol;
     let objects = || objects.lock().expect("lock not poisoned");
-    let Some((item, id)) = identify(protocol, &request) else {
+    let Some((item, id)) = identify(cell.kind, &request) else {
         // Reads and pings consume no quota, so they succeed even while deliveries are throttled or over quota.
         return Some(match (cell.outage(), objects().get(&request.path)) {
             (Some(outage @ (Outage::ExpiredCredentials | Outage::InternalError)), _) => refusal(protocol, outage),
@@ -85,6 +86,10 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
             Response::new(201, json!({"sid": format!("SM{item}"), "status": "queued"}).to_string())
         }
         (Reply::Accept, SpeechToText) => Response::new(200, r#"{"text": "Hello"}"#),
+        (Reply::Accept, LanguageModel) => {
+            let content = json!({"summary": "Hello", "outcome": ""}).to_string();
+            Response::new(200, json!({"choices": [{"message": {"content": content}}]}).to_string())
+        }
         (Reply::Accept, S3) | (Reply::Empty, _) => Response::new(200, ""),
         (Reply::Accept, _) => Response::new(200, "ok"),
         (Reply::Refuse(outage), _) => refusal(protocol, outage),
@@ -94,16 +99,20 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
 }
 
 /// The item that a request delivers, and its idempotency key.
-fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<String>)> {
+fn identify(kind: &Kind, request: &Request) -> Option<(String, Option<String>)> {
     let json = request.json();
     let field = |name: &str| json[name].as_str().map(str::to_owned);
-    Some(match protocol {
+    Some(match kind.protocol {
         S3 if request.method != "PUT" => return None,
         S3 => {
             let recording = request.path.split(['/', '-']).find(|part| part.starts_with("rec_"))?;
             (recording.to_owned(), Some(request.path.clone()))
         }
-        // Transcription has no side effects, so a repeat is harmless.
+        // Transcriptions and summaries have no side effects, so a repeat is harmless.
+        LanguageModel => {
+            let item = json["messages"][1]["content"].as_str()?.split_whitespace().last()?.parse().ok()?;
+            (recipient_in(&kind.recipient(item))?, Some(String::new()))
+        }
         SpeechToText => (identify_caller(&request.body)?, Some(String::new())),
         Twilio => (recipient_in(&String::from_utf8_lossy(&request.body))?, None),
         Messenger => (recipient_in(&field("to")?)?, field("id")),

@@ -58,10 +58,10 @@ async fn cross_origin(mut response: Response) -> Response {
     response
 }
 
-async fn widget() -> Response {
+async fn widget(Bypass(context): Bypass) -> Response {
     let headers =
         [(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::CACHE_CONTROL, "public, max-age=3600")];
-    (headers, include_str!("../../../../../../web/chat/widget.js")).into_response()
+    (headers, crate::api::languages::widget(&context)).into_response()
 }
 
 async fn page(Bypass(context): Bypass, _configured: Client, request_headers: HeaderMap) -> Response {

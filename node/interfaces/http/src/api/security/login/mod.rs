@@ -39,7 +39,6 @@ macro_rules! page_file {
 
 /// Routes without authentication: `operations`, and the pages.
 pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
-    let script = |text| asset("text/javascript; charset=utf-8", text);
     let page = |text| asset("text/html; charset=utf-8", text);
     operations
         .route("/", get(home))
@@ -50,12 +49,6 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
         )
         .route("/invite", page(page_file!("invite.html")))
         .route("/account", page(page_file!("account.html")))
-        .route("/login/style.css", asset("text/css; charset=utf-8", page_file!("style.css")))
-        .route("/login/login.js", script(page_file!("login.js")))
-        .route("/login/invite.js", script(page_file!("invite.js")))
-        .route("/login/account.js", script(page_file!("account.js")))
-        .route("/login/forms.js", script(page_file!("forms.js")))
-        .route("/login/texts.js", script(page_file!("texts.js")))
         .route("/login/options", post(options))
         .route("/login/token", post(with_token))
         .route("/login/sso", post(sso::begin))
