@@ -27,6 +27,7 @@ use strowger_cti::{Feed, Handlers};
 use strowger_engine::PbxMachine;
 use strowger_http::api;
 use strowger_media::EngineConfig;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::call::quality::LiveQuality;
 use strowger_model::command::codec::{encode_clock_step, is_proposer_local};
 use strowger_model::ids::{LegId, NodeId, RecordingId, TenantKey, TrunkName};
@@ -217,6 +218,10 @@ impl NodeFacade for TelephonyFacade {
 
     fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
         quality::live_qualities(self.0.shared())
+    }
+
+    fn dtmf_reports(&self) -> Option<tokio::sync::broadcast::Receiver<DtmfReport>> {
+        Some(self.0.shared().dtmf_reports.0.subscribe())
     }
 
     fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {

@@ -6,6 +6,7 @@ mod blf;
 mod campaigns;
 mod cases;
 mod clients;
+mod conventions;
 mod crm_sync;
 mod crm_tutorial;
 mod current_customer;

@@ -138,6 +138,7 @@ export type ContactSummary = {
   corrected_by: string | null;
   model: string;
   outcome: string | null;
+  outdated: boolean;
   text: string;
 };
 

@@ -3,9 +3,11 @@
 
 use strowger_model::acd::callback::CallbackIndex;
 use strowger_model::cluster::meta::{META_KEY, MetaRow};
+use strowger_model::crm::customer::read_customer;
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::CallId;
 use strowger_model::keys::secret_key;
+use strowger_model::operations::change_log::{ChangeLogRow, Changed};
 use strowger_model::operations::event::event_key;
 use strowger_model::ports::{Rows, RowsRead, Table};
 use strowger_model::scan::scan_all;
@@ -33,10 +35,16 @@ impl Engine {
             Vec::new()
         };
         let batch = std::mem::take(&mut self.state.batch);
-        let (mut hash_input, mut wakes) = (batch.hash_input, batch.wakes);
+        let (mut hash_input, mut wakes, mut changed) = (batch.hash_input, batch.wakes, batch.changed);
         // Chaining the previous hash keeps a divergence visible until the nodes next compare.
         hash_input.extend(self.state.meta.hash);
-        let mut writer = Writer { rows, hash_input: &mut hash_input, wakes: &mut wakes, needs_wipe: batch.needs_wipe };
+        let mut writer = Writer {
+            rows,
+            hash_input: &mut hash_input,
+            wakes: &mut wakes,
+            changed: &mut changed,
+            needs_wipe: batch.needs_wipe,
+        };
         if batch.compare {
             writer.put(Table::Meta, COMPARE_KEY, &self.state.compare);
         }
@@ -90,10 +98,27 @@ impl Engine {
         for (table, key) in expired {
             writer.delete(table, &key);
         }
+        self.log_changes(&mut writer);
         self.state.meta.hash.copy_from_slice(&blake3::hash(&hash_input).as_bytes()[..16]);
         // Bypasses the hashing writer, because this row contains the hash.
         rows.put(Table::Meta, META_KEY, encode_row(&self.state.meta));
         wakes
+    }
+
+    fn log_changes(&self, writer: &mut Writer<'_>) {
+        if writer.changed.is_empty() || !self.has_level(4) {
+            return;
+        }
+        let is_erased = |id| {
+            writer.needs_wipe
+                && self.state.sites.keys().all(|tenant| read_customer(&*writer.rows, tenant, id).is_none())
+        };
+        let changed = writer.changed.iter().map(|changed| match changed {
+            Changed::Customer(id) if is_erased(id) => Changed::erased(id),
+            _ => changed.clone(),
+        });
+        let row = ChangeLogRow { at: self.state.meta.now, changed: changed.collect() };
+        writer.put(Table::ChangeLog, &self.state.meta.index.to_be_bytes(), &row);
     }
 
     pub(crate) fn load(rows: &dyn RowsRead) -> Self {

@@ -8,6 +8,7 @@ mod caller;
 pub mod cdr;
 pub mod control;
 pub mod data;
+pub mod dtmf_report;
 pub mod external_leg;
 mod forward;
 mod guest;

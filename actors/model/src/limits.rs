@@ -280,6 +280,9 @@ pub const UNREACHABLE_MS: u64 = 10_000;
 /// SIP transaction (32 s).
 pub const CLEARING_MS: u64 = 40_000;
 
+/// How long a CRM may pause its incremental sync, ms.
+pub const CHANGE_LOG_MS: u64 = 30 * DAY_MS;
+
 /// How long events are retained for replay, ms.
 pub const EVENTS_RETENTION_MS: u64 = 24 * 3_600_000;
 

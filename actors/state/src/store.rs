@@ -18,6 +18,7 @@ use strowger_model::desktop::notes::SummaryEntry;
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::fax::FaxAttempt;
 use strowger_model::ids::{AgentId, CallId, CustomerId, Extension, RecordingId, TenantKey};
+use strowger_model::operations::change_log::Changed;
 use strowger_model::operations::event::{EventRow, Value};
 use strowger_model::operations::job::{Job, QueueId};
 use strowger_model::ports::{Rows, Table};
@@ -119,6 +120,8 @@ pub struct Batch {
     pub undos: Vec<TenantKey<strowger_model::ids::ImportRunId>>,
     /// Calls that affect campaigns, such as task requests and opt-outs.
     pub tasks: crate::outbound::PendingTaskCalls,
+    /// For the change log.
+    pub changed: BTreeSet<Changed>,
     /// This entry changes rows that held an erased person's data, so their old values must be wiped from disk.
     pub needs_wipe: bool,
     /// The data subject whose last row the current command has erased.
@@ -144,6 +147,7 @@ pub struct Writer<'a> {
     pub rows: &'a mut dyn Rows,
     pub hash_input: &'a mut Vec<u8>,
     pub wakes: &'a mut Vec<Wake>,
+    pub changed: &'a mut BTreeSet<Changed>,
     /// The rows held an erased person's data, so their old values must be wiped from disk.
     pub needs_wipe: bool,
 }
@@ -154,7 +158,7 @@ impl Writer<'_> {
     }
 
     pub fn put_bytes(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
-        self.hash_key(1, table, key);
+        self.record_key(1, table, key);
         if self.needs_wipe {
             self.rows.wipe_later(table, key);
         }
@@ -199,7 +203,7 @@ impl Writer<'_> {
         if table != Table::Conversation {
             self.delete_children(table, key, None);
         }
-        self.hash_key(0, table, key);
+        self.record_key(0, table, key);
         if self.needs_wipe {
             self.rows.wipe_later(table, key);
         }
@@ -256,7 +260,9 @@ impl Writer<'_> {
         }
     }
 
-    fn hash_key(&mut self, op: u8, table: Table, key: &[u8]) {
+    /// Adds a write or deletion to the change log and the state hash.
+    fn record_key(&mut self, op: u8, table: Table, key: &[u8]) {
+        self.changed.extend(Changed::of_row(table, key));
         let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
         self.hash_input.reserve(HASH_INPUT_BYTES.saturating_sub(self.hash_input.len()));
         self.hash_input.extend([op, table as u8]);
@@ -295,6 +301,7 @@ impl State {
             rows,
             hash_input: &mut self.batch.hash_input,
             wakes: &mut self.batch.wakes,
+            changed: &mut self.batch.changed,
             needs_wipe: self.batch.needs_wipe,
         }
     }

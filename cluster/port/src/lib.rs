@@ -256,6 +256,8 @@ tables! {
     Shift = 158, "shift";
     /// The time that agents spent in each state, in log order.
     AgentSpan = 170, "agent_span";
+    /// The customers, cases and conversations that each log entry changed, by log index.
+    ChangeLog = 171, "change_log";
     /// The recent callback requests of each web chat.
     WebCallback = 132, "web_callback";
     /// Storage use and retention progress, by tenant and client.

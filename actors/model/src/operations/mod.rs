@@ -1,6 +1,7 @@
 //! Operations: alarms, events, background jobs and retention.
 
 pub mod alarm;
+pub mod change_log;
 pub mod dead_letter;
 pub mod event;
 pub mod event_types;

@@ -13,6 +13,7 @@ use strowger_model::ids::{ClientName, NodeId, RecordingId, TenantKey, TokenId, m
 use strowger_model::keys::site_key;
 use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
+use strowger_model::operations::change_log::{ChangeLogRow, Changed};
 use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_model::operations::event::{EventRow, event_position};
 use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};
@@ -47,6 +48,7 @@ register! {
     IDEMPOTENCY,
     IDEMPOTENCY_INDEX,
     EVENT,
+    CHANGE_LOG,
     AUDIT,
     DEAD_LETTER<DeadLetterRow, u64> in dead_letters,
     JOB,
@@ -184,6 +186,26 @@ pub const EVENT: Declaration<EventRow> = Declaration {
     retention: Retention::Swept(Period::Fixed(limits::EVENTS_RETENTION_MS), |age, row| {
         let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
         age.since(None, id, row.at)
+    }),
+    on_restore: OnRestore::Rewind,
+};
+
+pub const CHANGE_LOG: Declaration<ChangeLogRow> = Declaration {
+    table: Table::ChangeLog,
+    level: 4,
+    contents: "The IDs of changed customers, cases and conversations; an erased customer's only as a hash",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::Cached(Erasure::Edit(|scanner, row| {
+        let changed = row.changed.iter().map(|changed| match changed {
+            Changed::Customer(id) if scanner.is_customer(id.as_str()) => Changed::erased(id),
+            _ => changed.clone(),
+        });
+        Some(ChangeLogRow { at: row.at, changed: changed.collect() }).filter(|edited| edited != row)
+    })),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::CHANGE_LOG_MS), |age, row| {
+        age.since(None, age.key.first_chunk().map(|index| mint(u64::from_be_bytes(*index), u16::MAX)), row.at)
     }),
     on_restore: OnRestore::Rewind,
 };

@@ -294,6 +294,10 @@ impl WebhookQueue {
         // A restored cluster reuses log positions, so the id also includes the event's time.
         let id = format!("{index}-{part}-{}", event.at.0);
         let mut event = view::operations::event(&event_key(index, part), event)?;
+        // A client's webhook gets no events about customers.
+        if self.hook.spec.client.is_some() && event.kind.starts_with("call.") {
+            event.fields.remove("customer");
+        }
         if let Some((key, row)) = record {
             let record = serde_json::to_value(view::call::cdr(&key, &row)).ok()?;
             event.fields.insert("record".to_owned(), record);

@@ -42,6 +42,7 @@ mod campaign_results;
 mod campaigns;
 mod cases;
 mod cdr_pages;
+mod changes;
 mod clock;
 mod consistency;
 mod conversations;
@@ -132,6 +133,7 @@ pub use self::cases::{
     Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
 };
 pub use self::cdr_pages::{CdrPage, SiteReport, SiteTopic};
+pub use self::changes::{ChangePage, ChangedObject};
 pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::consistency::{LOG_INDEX_HEADER, PREFER_LOCAL_READ, STALE_HEADER};
 pub use self::conversations::{

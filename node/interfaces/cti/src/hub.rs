@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId};
 use strowger_model::security::access::Role;
 use strowger_platform::masking::{HIDDEN, Mask};
@@ -18,7 +19,7 @@ use tokio::sync::broadcast;
 use crate::feed::{Entry, Feed};
 use crate::limits;
 use crate::quality::Reports;
-use crate::view::{Agent, Batch, Call, Change, Presence, Update};
+use crate::view::{Agent, Batch, Call, Change, Leg, Presence, Update};
 
 pub(crate) type AudienceId = u64;
 
@@ -130,6 +131,22 @@ impl Hub {
             }
             if !update.rtcp.is_empty() {
                 let _ = audience.batches.send(Arc::new(Batch { updates: vec![update], ..Batch::default() }));
+            }
+        }
+    }
+
+    /// Digits may be an account number, so only audiences without a scope or masking get them.
+    pub(crate) fn publish_dtmf(&self, report: DtmfReport) {
+        let mut inner = self.inner.lock();
+        self.flush(&mut inner);
+        for Audience { scope, mask, view, batches, .. } in inner.audiences.values() {
+            if scope.is_unrestricted()
+                && mask.shows_numbers()
+                && !mask.redacts_content()
+                && let Some(call) = view.calls.values().find(|call| call.leg(report.leg).is_some_and(Leg::is_live))
+            {
+                let update = Update { dtmf: Some((Arc::clone(call), report)), ..Update::default() };
+                let _ = batches.send(Arc::new(Batch { updates: vec![update], ..Batch::default() }));
             }
         }
     }
@@ -260,6 +277,7 @@ impl Audience {
                 .collect(),
             originated: unscoped.originated.clone(),
             rtcp: Vec::new(),
+            dtmf: None,
             user_events: self.user_events(&unscoped.user_events),
         };
         let count = update.calls.len()

@@ -90,6 +90,18 @@ pub fn start(
         let cti = Arc::clone(&polled);
         async move { quality::run(&cti).await }
     });
+    let relaying = Arc::clone(&cti);
+    context.spawn("cti-dtmf", move |_| {
+        let cti = Arc::clone(&relaying);
+        async move {
+            let Some(mut reports) = cti.context.facade.dtmf_reports() else { return std::future::pending().await };
+            loop {
+                if let Ok(report) = reports.recv().await {
+                    cti.hub.publish_dtmf(report);
+                }
+            }
+        }
+    });
     context.spawn("cti-events", move |_| {
         let cti = Arc::clone(&cti);
         async move { cti.hub.run().await }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::membership::{MemberLabels, QueueMembership};
 use strowger_model::call::data::Variables;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName, TenantKey, TrunkName};
 use strowger_model::pbx::blf::BlfToggle;
@@ -44,6 +45,8 @@ pub struct Update {
     pub(crate) originated: Vec<Arc<Call>>,
     /// RTCP reports. They arrive in a separate update, without a log entry or timestamp.
     pub(crate) rtcp: Vec<(Arc<Call>, LegId, Reports)>,
+    /// A digit, also in a separate update.
+    pub(crate) dtmf: Option<(Arc<Call>, DtmfReport)>,
 }
 
 /// A call or agent before and after a log entry.

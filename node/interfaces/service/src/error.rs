@@ -1,6 +1,9 @@
 //! Error responses, as `{"error":{"code","what","where","next"}}`.
 
+mod malformed;
+
 use axum::Json;
+use axum::body::Bytes;
 use axum::extract::rejection::JsonRejection;
 use axum::extract::{FromRequest, OriginalUri, Request};
 use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
@@ -159,7 +162,7 @@ impl ApiError {
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::USER_CHANGED | code::LAST_ADMIN => StatusCode::CONFLICT,
             code::IDEMPOTENCY_KEY_REUSED => StatusCode::UNPROCESSABLE_ENTITY,
-            code::ATTACHMENT_LOST | code::IDEMPOTENT_RESPONSE_GONE => StatusCode::GONE,
+            code::ATTACHMENT_LOST | code::IDEMPOTENT_RESPONSE_GONE | code::RESYNC => StatusCode::GONE,
             code::CHAT_IMAGE => StatusCode::BAD_REQUEST,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
@@ -220,17 +223,27 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        match Json::<T>::from_request(request, state).await {
-            Ok(Json(value)) => Ok(Self(value)),
-            Err(rejection) => {
-                let next = match &rejection {
-                    JsonRejection::MissingJsonContentType(_) => "send it with Content-Type: application/json",
-                    _ => "see /v1/openapi.json",
-                };
-                Err(ApiError::bad_request(rejection.body_text(), next))
-            }
+        let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let essence = media_type.unwrap_or_default().split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        if !essence.strip_prefix("application/").is_some_and(|kind| kind == "json" || kind.ends_with("+json")) {
+            let next = "send it with Content-Type: application/json";
+            return Err(ApiError::bad_request("the body is not declared as JSON", next));
         }
+        let json =
+            Bytes::from_request(request, state).await.map_err(|error| malformed::rejection(&error.body_text()))?;
+        parse_body(&json).map(Self)
     }
+}
+
+/// Parses a JSON request body.
+pub fn parse_body<T: DeserializeOwned>(json: &[u8]) -> Result<T, ApiError> {
+    let parse = |json: &[u8]| Json::<T>::from_bytes(json).map(|Json(value)| value);
+    parse(json).map_err(|rejection| match rejection {
+        JsonRejection::JsonDataError(_) => {
+            malformed::body(&rejection.body_text(), json, &|json| Some(parse(json).err()?.body_text()))
+        }
+        _ => malformed::rejection(&rejection.body_text()),
+    })
 }
 
 pub async fn enforce_timeout(request: Request, next: Next) -> Response {
@@ -253,7 +266,7 @@ pub async fn rejection_to_json(response: Response) -> Response {
         return response;
     }
     let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default();
-    let error = ApiError::bad_request(String::from_utf8_lossy(&body), "see /v1/openapi.json");
+    let error = malformed::rejection(&String::from_utf8_lossy(&body));
     (status, error).into_response()
 }
 

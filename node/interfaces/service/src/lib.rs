@@ -46,6 +46,7 @@ use strowger_audio::recording::attachments::Attachments;
 use strowger_audio::recording::catalog::Catalog;
 use strowger_audio::speech::tts::TtsEngine;
 use strowger_cluster::Cluster;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::call::quality::LiveQuality;
 use strowger_model::ids::{BlobId, LegId, NodeId, RecordingId, TenantId, TenantKey, TrunkName};
 use strowger_model::site::Site;
@@ -173,6 +174,10 @@ pub trait NodeFacade: Send + Sync + 'static {
     /// Audio quality of the legs of live calls, including those on other nodes.
     fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
         HashMap::new()
+    }
+    /// The DTMF digits of all nodes' calls, except secret ones.
+    fn dtmf_reports(&self) -> Option<tokio::sync::broadcast::Receiver<DtmfReport>> {
+        None
     }
     /// MOS histograms of five-second intervals since start, by kind of far end.
     fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {

@@ -10,6 +10,7 @@ mod codec_upgrade;
 mod connected_party;
 mod continued_invite;
 pub(super) mod dtmf;
+pub(crate) mod dtmf_reports;
 mod early_media;
 mod events;
 mod fast_resume;
@@ -743,7 +744,7 @@ impl Legs for NodeLegs {
     }
 
     fn route_dtmf(&self, leg: LegId, digits: &str, party: DtmfRecipient) {
-        dtmf::resolve_digits(&self.shared, leg, digits, party);
+        dtmf::route(&self.shared, leg, digits, party);
     }
 
     fn send_dtmf(&self, leg: LegId, digit: DtmfDigit, duration_ms: u32) {

@@ -174,6 +174,7 @@ pub struct Shared {
     /// Legs whose far ends send no audio.
     pub rtp_timeouts: rtp_timeout::RtpTimeouts,
     pub quality: quality::AudioQualityTracker,
+    pub dtmf_reports: legs::dtmf_reports::DtmfReports,
     /// SIP leg events. The sender must not block, so the channel is unbounded; both the events per leg and the number
     /// of legs are bounded.
     pub leg_events: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
@@ -334,6 +335,7 @@ impl Telephony {
                 legs: LegTable::default(),
                 rtp_timeouts: rtp_timeout::RtpTimeouts::default(),
                 quality: quality::AudioQualityTracker::default(),
+                dtmf_reports: legs::dtmf_reports::DtmfReports::default(),
                 leg_events,
                 released: released.clone(),
                 signalled_orphans: parking_lot::Mutex::default(),

@@ -5,6 +5,7 @@ mod asterisk;
 mod call_control;
 mod client;
 mod dialplan;
+mod features;
 mod headers;
 mod queue_log_and_hep;
 

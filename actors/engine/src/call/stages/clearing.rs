@@ -173,7 +173,8 @@ impl Engine {
             ("cdr", cdr.id.to_string().into()),
             ("talk_ms", cdr.talk_ms.into()),
         ];
-        self.event("call.ended", cdr.call, fields);
+        let parties = self.party_fields((&cdr.from, &cdr.to), || cdr.direction(), cdr.customer.as_ref());
+        self.event("call.ended", cdr.call, fields.into_iter().chain(parties.into_iter().flatten()));
         self.count_outcome(&cdr, &[]);
         self.state.batch.reviews.finished.insert(strowger_model::quality::Contact::Call(cdr.call));
         self.state.batch.cdrs.push(cdr);
@@ -185,7 +186,7 @@ impl Engine {
     }
 
     /// The length of the dialled number's trunk access code; `None` unless the number is external.
-    fn access_code_length(&self, call: &CallRow) -> Option<usize> {
+    pub(crate) fn access_code_length(&self, call: &CallRow) -> Option<usize> {
         let site = self.site(&call.tenant)?;
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         match route(site, is_open, &call.from, &call.to) {

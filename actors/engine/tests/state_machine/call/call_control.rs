@@ -56,7 +56,7 @@ fn party_events(world: &World, call: CallId) -> Vec<String> {
     });
     events
         .map(|event| {
-            event.fields.iter().skip(1).fold(event.kind.clone(), |line, (_, value)| match value {
+            event.fields.iter().skip(1).take(2).fold(event.kind.clone(), |line, (_, value)| match value {
                 Value::Text(text) => format!("{line} {text}"),
                 _ => line,
             })

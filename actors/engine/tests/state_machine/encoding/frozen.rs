@@ -50,6 +50,11 @@ fn add_table_types(listing: Listing, table: Table) -> Listing {
             encode_row,
             decode_row,
         ),
+        Table::ChangeLog => listing.with_type::<strowger_model::operations::change_log::ChangeLogRow>(
+            "ChangeLogRow",
+            encode_row,
+            decode_row,
+        ),
         Table::Summary => {
             listing.with_type::<strowger_model::transcript::summary::SummaryRow>("SummaryRow", encode_row, decode_row)
         }

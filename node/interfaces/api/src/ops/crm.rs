@@ -13,6 +13,13 @@ operations! {
     customer_list(): GET "/v1/customers" query(CustomerQuery) -> [Customer],
         "customer list" [All, No, No], Standard,
         ui [Title("Customer list"), Fields("id name numbers tier tags owner last_contact_at")];
+    /// Lists the customers, cases and conversations that have changed or been deleted, oldest change first.
+    ///
+    /// Changes are retained for 30 days, from the activation of feature level 4. A cursor works on every node. If it is
+    /// older, or predates a restore, the response is 410: start again with `since=now`, and reload the full lists. An
+    /// object is listed for each change, but once per page, and also if only a derived value has changed.
+    change_list(): GET "/v1/changes" query(ChangeQuery) -> ChangePage,
+        "customer changes" [All, No, No], Standard, errors [400, 409, 410], ui [Hidden];
     /// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
     /// one.
     customer_show(id): GET "/v1/customers/{id}" query(PageQuery) -> CustomerDetails,
@@ -365,4 +372,17 @@ pub struct SegmentTestQuery {
     pub after: Option<String>,
     /// Number of matching customers to return with reasons. Default 20, maximum 100.
     pub show: Option<usize>,
+}
+
+/// A selection from the change log.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ChangeQuery {
+    /// Only `customer`, `case` or `interaction`.
+    pub kind: Option<String>,
+    /// Start at this time, or `now`. The default is the oldest retained change.
+    pub since: Option<String>,
+    /// `next` or `resume` from an earlier response. It overrides `since`.
+    pub cursor: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
 }

@@ -12,7 +12,7 @@ with each request, also from a browser. Operation IDs follow the route: `GET /v1
 ## Errors
 
 An error response is `{"error": {"code", "what", "where", "next"}}`. Branch on `code`; the texts are for people and
-may change.
+may change. `where` names a malformed input, as in `body.numbers` or `query.limit`.
 
 | Status | Meaning | Retry |
 |---|---|---|
@@ -20,6 +20,8 @@ may change.
 | 401, 403 | invalid token; insufficient permissions | no |
 | 404 | not found, or outside the token's scope | once, if it was just created through another node |
 | 409 | conflicts with the current state | after reading the state again, with a new key |
+| 410 | an expired cursor or response | after reloading |
+| 429 | a client's quota, or too many logins | after `Retry-After` |
 | 503 | no quorum, rate limit or full disk | after `Retry-After`, on any node |
 | 504, or no response | the change may or may not have been committed | with the same `Idempotency-Key` |
 
@@ -31,6 +33,7 @@ a response header names them, as in `Strowger-Unknown-Inputs: body.autoAnswer, q
 With `Prefer: handling=strict`, such a request has no effect, and gets 400 with SW1282. Use it in new integrations.
 `Preference-Applied: handling=strict` confirms the check.
 
+- Even without it, a write with an unknown field is refused if it would erase a stored value that it leaves out.
 - A command may have only the fields of its `type`.
 - Read-only fields are unknown, so remove them before you send an object back.
 - The keys of maps, such as a customer's `fields`, and the contents of files are not checked.
@@ -39,13 +42,13 @@ With `Prefer: handling=strict`, such a request has no effect, and gets 400 with 
 
 ## Paging
 
-Lists of live objects (calls, agents, queues) are returned whole. Stored lists use cursors:
+Every list takes `limit`, and its response has the header `Link: <PATH>; rel="next"` unless the list has ended. Request
+that path, on any node, until the header is missing. It repeats your filters and adds a `cursor`. Any page may be short,
+and the last may be empty.
 
-| Lists | Page size | Next page | End |
-|---|---|---|---|
-| `/v1/cdrs/page`, `/v1/cases`, `/v1/tasks` | `limit` | `after` = the response's `next` | `next` is null; a page may be empty before that |
-| `/v1/customers`, `/v1/records/{kind}`, `/v1/optouts` | `limit` | `after` = the last ID or number | an empty page |
-| `/v1/recordings`, `/v1/audit` (newest first) | `last` | `before` = the last `cursor` | an empty page |
+Lists of live objects, such as calls and agents, are returned whole without `limit`. Their cursor is a position, so a
+change between two pages can repeat or skip an item. A request for more than 1,000 CDRs is streamed, and has no link.
+Each stored list's own parameters (`after`, `before`, `last`, `skip`) work too.
 
 Filters combine with AND. An empty `number` or `external_id` filter gets 400, unless its description says otherwise.
 

@@ -6,7 +6,7 @@ use super::channel::Channel;
 use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};
 use super::message::Message;
-use super::{call_events, extensions, members, rtcp};
+use super::{call_events, dtmf, extensions, features, members, rtcp};
 use crate::view::Update;
 
 #[derive(Default)]
@@ -49,8 +49,11 @@ impl Events {
             members::membership_events(change, &mut events);
         }
         call_events::translate(update, &mut events);
+        features::parking_events(update, &mut events);
+        dtmf::translate(update, &mut events);
         rtcp::translate(update, &mut events);
         for (number, presence) in &update.extensions {
+            extensions::put_device_state(&mut events.add(Class::Call, "DeviceStateChange"), number, *presence);
             extensions::put_status(
                 &mut events.add(Class::Call, "ExtensionStatus"),
                 number.as_str(),

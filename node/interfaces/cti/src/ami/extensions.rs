@@ -31,6 +31,15 @@ impl Manager {
         response.end_list("ExtensionStateListComplete")
     }
 
+    pub(super) fn device_states(&self, response: &mut Response) -> Outcome {
+        let presences = self.presences(None)?;
+        response.start_list("Device State Changes will follow");
+        for (number, presence) in presences {
+            put_device_state(&mut response.item("DeviceStateChange"), &number, presence);
+        }
+        response.end_list("DeviceStateListComplete")
+    }
+
     pub(super) fn endpoints(&self, response: &mut Response) -> Outcome {
         let presences = self.presences(None)?;
         let (contacts, active) = (self.contacts(None).unwrap_or_default(), self.active_channels());
@@ -124,6 +133,18 @@ pub(super) fn put_status(message: &mut Message<'_>, number: &str, context: Optio
         .put("Hint", hint)
         .put("Status", status)
         .put("StatusText", text);
+}
+
+pub(super) fn put_device_state(message: &mut Message<'_>, number: &Extension, presence: Presence) {
+    let state = match presence {
+        Presence::Idle => "NOT_INUSE",
+        Presence::InUse => "INUSE",
+        Presence::Dnd => "BUSY",
+        Presence::Unavailable => "UNAVAILABLE",
+        Presence::Ringing => "RINGING",
+        Presence::InUseRinging => "RINGINUSE",
+    };
+    message.put("Device", format_args!("PJSIP/{number}")).put("State", state);
 }
 
 fn contact_list(number: &Extension, bindings: &[Binding]) -> String {

@@ -18,14 +18,23 @@ pub(super) enum Class {
     Call = 1 << 1,
     Agent = 1 << 5,
     User = 1 << 6,
+    Dtmf = 1 << 8,
     Reporting = 1 << 9,
     Dialplan = 1 << 11,
     Security = 1 << 18,
 }
 
 impl Class {
-    const ALL: [Self; 7] =
-        [Self::System, Self::Call, Self::Agent, Self::User, Self::Reporting, Self::Dialplan, Self::Security];
+    const ALL: [Self; 8] = [
+        Self::System,
+        Self::Call,
+        Self::Agent,
+        Self::User,
+        Self::Dtmf,
+        Self::Reporting,
+        Self::Dialplan,
+        Self::Security,
+    ];
 
     pub(super) fn privilege(self) -> &'static str {
         match self {
@@ -34,6 +43,7 @@ impl Class {
             Self::Agent => "agent,all",
             Self::Dialplan => "dialplan,all",
             Self::User => "user,all",
+            Self::Dtmf => "dtmf,all",
             Self::Reporting => "reporting,all",
             Self::Security => "security,all",
         }

@@ -48,11 +48,15 @@
 //! | UserEvent | about 4 KB at most, between unscoped tokens on all nodes. Values are masked like call data. The REST command is `user_event` |
 //! | Originate, Redirect, PlayDTMF | see [Originate](#originate), [Redirect](#redirect) and [PlayDTMF](#playdtmf) |
 //! | MixMonitorMute | pauses or resumes the recording in both directions, whatever the `Direction`; sends no event |
+//! | MixMonitor, StopMixMonitor | start or pause the call's recording, if its policy allows. `File`, `Options` and `Command` have no effect: see `MIXMONITOR_FILENAME` |
+//! | Park, ParkedCalls | the channel's peer, which must be an extension, parks it, in `ParkingSpace` if given. There is one lot, `default`, with the site's timeout |
+//! | ConfbridgeList | `Conference` is a room's number; a moderator is `Admin` and `MarkedUser` |
+//! | MailboxCount | the context is ignored, and no message is urgent |
 //! | Hangup | one channel; `Cause` has no effect |
 //! | BlindTransfer, Atxfer, CancelAtxfer | on the transferor's channel; its hangup completes an Atxfer. `Exten` is dialled as from its extension, whatever the `Context`. An Atxfer to a queue, IVR, mailbox, room or parking slot completes at once, as a blind transfer |
 //! | Status, CoreShowChannels | Status takes `Channel`, `Variables` and `AllVariables` |
 //! | Getvar, Setvar | [see below](#variables) |
-//! | ExtensionState, ExtensionStateList, PJSIPShowEndpoints | extensions only; DND shows as `Busy` |
+//! | ExtensionState, ExtensionStateList, DeviceStateList, PJSIPShowEndpoints | extensions only; DND shows as `Busy` |
 //! | PJSIPShowEndpoint | state, channels and contacts, without `pjsip.conf` options or AuthDetail |
 //! | PJSIPShowRegistrationInboundContactStatuses | contacts need an unscoped token. `UserAgent` has up to 128 characters, and is `unknown` until the phone sends one. `RoundtripUsec` is `N/A`, and the qualify settings are 0 |
 //! | QueueStatus, QueueSummary, QueueAdd, QueueRemove, QueuePause, QueuePenalty, QueueReset | see [queue members](#queue-members) |
@@ -141,7 +145,8 @@
 //! |---|---|
 //! | `system` | FullyBooted |
 //! | `security` | SuccessfulAuth |
-//! | `call` | Newchannel, Newstate, NewCallerid, NewConnectedLine, NewAccountCode, DialBegin, DialState, DialEnd, BridgeCreate, BridgeEnter, BridgeLeave, BridgeDestroy, Hold, Unhold, BlindTransfer, AttendedTransfer, HangupRequest, SoftHangupRequest, Hangup, OriginateResponse, ExtensionStatus |
+//! | `call` | Newchannel, Newstate, NewCallerid, NewConnectedLine, NewAccountCode, DialBegin, DialState, DialEnd, BridgeCreate, BridgeEnter, BridgeLeave, BridgeDestroy, Hold, Unhold, BlindTransfer, AttendedTransfer, HangupRequest, SoftHangupRequest, Hangup, OriginateResponse, ExtensionStatus, DeviceStateChange, ParkedCall, UnParkedCall, ParkedCallTimeOut, ParkedCallGiveUp |
+//! | `dtmf` | DTMFBegin and DTMFEnd, together once the digit has ended. Only for tokens without a scope or masking, and never for secure capture, PINs or feature codes |
 //! | `agent` | QueueCallerJoin, QueueCallerLeave, QueueCallerAbandon, AgentCalled, AgentRingNoAnswer, AgentConnect, AgentComplete, QueueMemberAdded, QueueMemberRemoved, QueueMemberPause, QueueMemberPenalty, QueueMemberStatus |
 //! | `dialplan` | Newexten for `Dial`, `Queue` and `MixMonitor`; VarSet for [variables](#variables), `DIALSTATUS`, `ANSWEREDTIME`, `DIALEDTIME` and `ABANDONED` |
 //! | `user` | UserEvent |
@@ -233,15 +238,18 @@
 //! | Event | Difference |
 //! |---|---|
 //! | BridgeEnter | no `SwapUniqueid`: the transferor leaves before the target enters |
+//! | ConfbridgeList | no `Talking` |
 //! | DialEnd | no `Forward` |
+//! | UnParkedCall, ParkedCallTimeOut | no `Parker` or `Retriever` channel |
 //! | QueueMember | adds `Ringinuse` |
 //! | RTCPSent, RTCPReceived | only the channel and [these headers](#rtcp): no addresses, SSRCs, sequence numbers, timestamps, sender counts, `PT` or `MES` |
 //!
 //! ### Events that are not sent
 //!
-//! Only the [listed events](#events) are sent. On ordinary calls, Asterisk adds DeviceStateChange, PeerStatus,
-//! ContactStatus, ChallengeSent, MusicOnHoldStart, MusicOnHoldStop, MixMonitorStart, MixMonitorStop, DTMFBegin, DTMFEnd
-//! and TestEvent. It also reports every dialplan step and internal variable, such as `BRIDGEPEER` and `QUEUEWAIT`.
+//! Only the [listed events](#events) are sent. On ordinary calls, Asterisk adds PeerStatus, ContactStatus, ChallengeSent,
+//! MusicOnHoldStart, MusicOnHoldStop, MixMonitorStart, MixMonitorStop and TestEvent, and in a conference
+//! ConfbridgeStart, ConfbridgeJoin, ConfbridgeLeave and ConfbridgeEnd. It also reports every dialplan step and internal
+//! variable, such as `BRIDGEPEER` and `QUEUEWAIT`.
 
 mod call_actions;
 mod call_events;
@@ -250,8 +258,10 @@ mod channel;
 mod cli;
 mod delivery;
 mod dialplan;
+mod dtmf;
 mod events;
 mod extensions;
+mod features;
 pub mod filter;
 mod login;
 mod member_actions;
@@ -294,9 +304,11 @@ const ACTIONS: &[(&str, &str)] = &[
     ("CancelAtxfer", "Cancel an attended transfer"),
     ("Challenge", "Get an MD5 challenge"),
     ("Command", "Run a status command"),
+    ("ConfbridgeList", "List the parties in a conference room"),
     ("CoreSettings", "Show the versions"),
     ("CoreShowChannels", "List channels"),
     ("CoreStatus", "Show uptime and call counts"),
+    ("DeviceStateList", "List device states"),
     ("Events", "Select event classes"),
     ("ExtensionState", "Show an extension's state"),
     ("ExtensionStateList", "List extension states"),
@@ -306,11 +318,15 @@ const ACTIONS: &[(&str, &str)] = &[
     ("ListCommands", "List actions"),
     ("Login", "Log in with a token"),
     ("Logoff", "End the session"),
+    ("MailboxCount", "Count voicemail messages"),
+    ("MixMonitor", "Record a call"),
     ("MixMonitorMute", "Pause or resume a recording"),
     ("Originate", "Click-to-dial"),
     ("PJSIPShowEndpoint", "Show an extension"),
     ("PJSIPShowEndpoints", "List extensions"),
     ("PJSIPShowRegistrationInboundContactStatuses", "List registrations"),
+    ("Park", "Park a channel"),
+    ("ParkedCalls", "List parked calls"),
     ("Ping", "Keepalive"),
     ("PlayDTMF", "Send a DTMF digit"),
     ("QueueAdd", "Log an agent in to a queue"),
@@ -323,6 +339,7 @@ const ACTIONS: &[(&str, &str)] = &[
     ("Redirect", "Transfer a channel"),
     ("Setvar", "Set call data"),
     ("Status", "Show channel status"),
+    ("StopMixMonitor", "Pause a recording"),
     ("UserEvent", "Send an event to all clients"),
 ];
 
@@ -421,6 +438,13 @@ impl Manager {
             "originate" => self.originate(request, response).await,
             "hangup" => self.hang_up(request, response).await,
             "mixmonitormute" => self.mute_recording(request, response).await,
+            "mixmonitor" => self.record(request, true, response).await,
+            "stopmixmonitor" => self.record(request, false, response).await,
+            "park" => self.park(request, response).await,
+            "parkedcalls" => self.parked_calls(response),
+            "confbridgelist" => self.conference_parties(request, response),
+            "mailboxcount" => self.mailbox_count(request, response),
+            "devicestatelist" => self.device_states(response),
             "playdtmf" => self.play_dtmf(request, response).await,
             "redirect" => self.redirect(request, response).await,
             "blindtransfer" => self.transfer(request, false).await.and_then(|()| response.done("Transfer succeeded")),

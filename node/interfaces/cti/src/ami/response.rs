@@ -76,6 +76,9 @@ impl Response {
         if event == "StatusComplete" {
             message.put("Items", items);
         }
+        if event == "ParkedCallsComplete" {
+            message.put("Total", items);
+        }
         Ok(())
     }
 }

@@ -221,6 +221,7 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
         api::Action::CallbackSchedule { caller } => Action::CallBack { caller: parse_id("caller", &caller)? },
         api::Action::TrunkEnable { trunk, on } => Action::EnableTrunk { trunk: TrunkName::from(trunk), on },
         api::Action::ExtensionForward { extension, replace, always, busy, no_answer, unreachable, no_answer_s } => {
+            super::unknown_inputs::refuse_erasure([("forwarding", replace)])?;
             Action::Forward {
                 extension: Extension::from(extension),
                 request: number_normalisation::forward_request(

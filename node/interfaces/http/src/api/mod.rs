@@ -30,6 +30,7 @@ mod openapi;
 mod operations;
 mod outbound;
 mod pages;
+mod paging;
 mod pbx;
 mod quality;
 mod readiness_gate;

@@ -1,12 +1,16 @@
 //! The OpenAPI 3.1 document, derived from the declared operations.
 
 mod enums;
+mod event_fields;
+mod examples;
 mod postprocess;
 
 use axum::Json;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Class, Components, Content, Flag, Operation};
+
+use super::paging::Paging;
 
 pub async fn document() -> Json<Value> {
     Json(postprocess::complete(derive()))
@@ -49,6 +53,19 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     }
     let query = operation.query.iter().flat_map(|query| query());
     parameters.extend(query.map(|parameter| json!(parameter)));
+    let paging = Paging::of(operation);
+    if let Some(paging) = paging {
+        let standard = [
+            ("cursor", "string", "The position in the list, from the previous page's `Link` header."),
+            ("limit", "integer", "The page size."),
+        ];
+        for (name, kind, description) in standard {
+            if parameters.iter().all(|known| known["name"] != name) && (name == "cursor" || paging.takes_limit()) {
+                parameters
+                    .push(json!({"name": name, "in": "query", "schema": {"type": kind}, "description": description}));
+            }
+        }
+    }
     parameters.extend(operation.takes_idempotency_key().then(idempotency_key));
     if !parameters.is_empty() {
         entry["parameters"] = json!(parameters);
@@ -63,6 +80,10 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     };
     if let Some(content) = content(operation.response, components) {
         responses["200"]["content"] = content;
+    }
+    if paging.is_some() {
+        responses["200"]["headers"]["Link"] =
+            json!({"description": "`<PATH>; rel=\"next\"`, unless the list has ended.", "schema": {"type": "string"}});
     }
     for &status in operation.errors {
         // A failed probe reports its checks, not an error.
@@ -167,6 +188,25 @@ mod tests {
         }
         assert!(sent > 10, "only {sent} commands found");
         assert!(violations.is_empty(), "unknown, or not for agents: {violations:?}");
+    }
+
+    #[test]
+    fn every_property_is_described_and_every_operation_has_an_example() {
+        fn collect_undescribed(schema: &Value, found: &mut Vec<String>) {
+            for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+                let mut parts = property["oneOf"].as_array().into_iter().flatten().chain([property]);
+                found.extend((!parts.any(|part| part["description"].is_string())).then(|| name.clone()));
+            }
+            let parts = schema.as_object().into_iter().flat_map(|parts| parts.values());
+            parts.chain(schema.as_array().into_iter().flatten()).for_each(|part| collect_undescribed(part, found));
+        }
+        let (document, mut undescribed) = (postprocess::complete(derive()), Vec::new());
+        collect_undescribed(&document["components"], &mut undescribed);
+        assert_eq!(undescribed, [""; 0], "add a doc comment, or a line to event_fields.txt");
+        let command = &document["paths"]["/v1/calls/{id}/record"]["post"]["x-codeSamples"][0]["source"];
+        let expected =
+            r#"curl -X POST -H "Authorization: Bearer $TOKEN" "$API/v1/calls/$ID/record" --json '{"on":false}'"#;
+        assert_eq!(command, expected);
     }
 
     /// Any other media type would need a new override in integrators' generator configurations.

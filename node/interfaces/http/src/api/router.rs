@@ -96,7 +96,8 @@ fn declared_router(context: Arc<NodeContext>) -> Router {
         .layer(middleware::from_fn(error::enforce_timeout))
         .merge(routes_of(Class::Untimed).layer(limit(Class::Untimed)))
         .layer(middleware::map_response(error::rejection_to_json))
-        .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::authorize));
+        .layer(middleware::from_fn_with_state(Arc::clone(&context), auth::authorize))
+        .layer(middleware::from_fn(super::paging::serve));
     let consistent = authenticated
         // The path itself is the secret.
         .route("/listen/{pass}", get(recording::link::open))

@@ -1,5 +1,6 @@
 //! Finds the query parameters and body fields that an operation does not declare. The response names them in a header.
-//! Under `Prefer: handling=strict` (RFC 7240 §4.4), the request is refused before its handler runs.
+//! Under `Prefer: handling=strict` (RFC 7240 §4.4), the request is refused before its handler runs. Otherwise, a
+//! handler that replaces an object calls [`refuse_erasure`].
 
 mod shape;
 
@@ -24,6 +25,25 @@ use self::shape::Shape;
 use crate::limits;
 
 const HEADER: &str = "strowger-unknown-inputs";
+const NEXT: &str = "correct or remove them; see /v1/openapi.json";
+
+tokio::task_local! {
+    /// The current request's unknown body fields, except read-only ones.
+    static MISSPELT: String;
+}
+
+/// Refuses a write that has an unknown field and leaves out a stored value, since the field was probably meant to be
+/// that value. Each of `values` is a name, and whether the write would erase it.
+pub fn refuse_erasure<const N: usize>(values: [(&str, bool); N]) -> Result<(), ApiError> {
+    let (erased, unknown) = (values.into_iter().find(|(_, is_erased)| *is_erased), MISSPELT.try_with(String::clone));
+    match (erased, unknown) {
+        (Some((name, _)), Ok(unknown)) if !unknown.is_empty() => {
+            let what = format!("unknown fields: {unknown}; the request would erase `{name}`");
+            Err(ApiError(ApiError::new(code::UNKNOWN_INPUT, what, NEXT).0.at(unknown)))
+        }
+        _ => Ok(()),
+    }
+}
 
 /// Wraps an operation's handler. Browser pages are exempt, since they do not declare their form fields.
 pub fn checked(operation: &'static Operation, handler: MethodRouter<ApiState>) -> MethodRouter<ApiState> {
@@ -45,16 +65,18 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
         false => (request, Bytes::new()),
     };
     let (uri, is_large) = (request.uri().clone(), body.len() > limits::BODY_BYTES_MAX);
-    let find = move || inputs.unknown_names(&uri, &body);
+    let shared = Arc::clone(&inputs);
+    let find = move || shared.unknown_names(&uri, &body);
     let unknown = match is_large {
         true => task::spawn_blocking(find).await?,
         false => find(),
     };
     let mut response = if is_strict && !unknown.is_empty() {
         let what = format!("unknown parameters or fields: {unknown}");
-        ApiError::new(code::UNKNOWN_INPUT, what, "correct or remove them; see /v1/openapi.json").into_response()
+        ApiError(ApiError::new(code::UNKNOWN_INPUT, what, NEXT).0.at(unknown.as_str())).into_response()
     } else {
-        next.run(request).await
+        let is_misspelt = |name: &&str| name.strip_prefix("body.").is_some_and(|name| !inputs.response.declares(name));
+        MISSPELT.scope(Vec::from_iter(unknown.split(", ").filter(is_misspelt)).join(", "), next.run(request)).await
     };
     let headers = response.headers_mut();
     if is_strict {
@@ -93,6 +115,8 @@ struct Inputs {
     is_csv_query: bool,
     /// `None` if the body is not inspected.
     body: Option<Shape>,
+    /// A write's response, whose read-only fields a client may send back.
+    response: Shape,
 }
 
 impl Inputs {
@@ -113,6 +137,10 @@ impl Inputs {
             query: query.map(|parameter| parameter.name).collect(),
             is_csv_query: operation.flags.contains(&Flag::CsvQuery),
             body,
+            response: match operation.response {
+                Content::Json(schema) if operation.method == "PUT" => Shape::from_schema(schema),
+                _ => Shape::default(),
+            },
         }
     }
 

@@ -132,11 +132,13 @@ impl Reader {
 
     pub async fn case(&self, case: Case) -> Result<api::Case, ApiError> {
         let site = self.site()?;
-        let earliest_call = view::crm::earliest_call_time(&self.state(), &site, &case);
-        let render = move |reader: &Self| view::crm::case(reader.rows(), &site, &case);
-        let mut case = self.blocking(render).await?;
-        case.call_possible_at = earliest_call.map(Into::into);
-        Ok(redact_case(self, case))
+        self.blocking(move |reader| reader.render_case(&site, &case)).await
+    }
+
+    /// Blocks.
+    pub fn render_case(&self, site: &Site, case: &Case) -> api::Case {
+        let call_possible_at = view::crm::earliest_call_time(&self.state(), site, case).map(Into::into);
+        redact_case(self, api::Case { call_possible_at, ..view::crm::case(self.rows(), site, case) })
     }
 
     /// Renders a customer record, with a page of the timeline. Blocks.

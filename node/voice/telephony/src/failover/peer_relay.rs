@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use strowger_model::call::LegRow;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::encoding;
 use strowger_model::ids::{LegId, NodeId};
 use strowger_sip::endpoint::Endpoint;
@@ -38,7 +39,10 @@ pub enum PeerRelayMessage {
         raw: Vec<u8>,
     },
     /// A message to send from an address that the recipient holds.
-    Send { flow: Flow, bytes: Vec<u8> },
+    Send {
+        flow: Flow,
+        bytes: Vec<u8>,
+    },
     /// The INVITE of a new call, received on an address that the recipient now holds.
     Admit {
         flow: Flow,
@@ -47,9 +51,15 @@ pub enum PeerRelayMessage {
     },
     /// Audio quality of the sender's legs.
     #[serde(rename = "Sound")]
-    Quality { legs: Vec<PeerQualityReport> },
+    Quality {
+        legs: Vec<PeerQualityReport>,
+    },
     /// SIP messages of the node `origin`, to keep as a replica of its trace.
-    Trace { origin: u64, messages: Vec<TraceReplica> },
+    Trace {
+        origin: u64,
+        messages: Vec<TraceReplica>,
+    },
+    Dtmf(DtmfReport),
 }
 
 pub fn leg_of(token: LegToken) -> LegId {
@@ -237,6 +247,7 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
         }
         Ok(PeerRelayMessage::Quality { legs }) => shared.quality.merge_peer_reports(legs, Instant::now()),
         Ok(PeerRelayMessage::Trace { origin, messages }) => endpoint.store_trace_replicas(origin, messages),
+        Ok(PeerRelayMessage::Dtmf(report)) => drop(shared.dtmf_reports.0.send(report)),
         Err(reason) => debug!(%reason, "cannot decode forwarded SIP message"),
     }
     true

@@ -16,13 +16,14 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::DtmfRecipient;
 use strowger_media::Digit;
+use strowger_model::call::dtmf_report::DtmfReport;
 use strowger_model::ids::LegId;
 use strowger_model::ivr::announcement::DtmfDigit;
 use strowger_model::site::TrunkDtmfMode;
 use tracing::debug;
 
 use super::super::Shared;
-use super::{LegEntry, early_media, on_media_received};
+use super::{LegEntry, dtmf_reports, early_media, on_media_received};
 use crate::audio::playback::{self, leg_key};
 use crate::audio::session::MediaSession;
 use crate::signalling::info;
@@ -180,7 +181,9 @@ pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
 pub(super) fn send(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
     if !generated_digit(digit, ms).is_some_and(|pending| deliver(shared, leg, pending)) {
         debug!(%leg, "cannot send DTMF digit");
+        return;
     }
+    dtmf_reports::publish(shared, DtmfReport { leg, digit: digit.as_char(), duration_ms: ms, is_sent: true });
 }
 
 /// Handles a digit from an API command as if the far end had sent it.
@@ -216,15 +219,21 @@ fn report(shared: &Shared, leg: LegId, pending: PendingDigit) {
     }
 }
 
-/// Resolves the recipient of these pending digits, and forwards them if it is the other party.
-pub(super) fn resolve_digits(shared: &Shared, leg: LegId, digits: &str, recipient: DtmfRecipient) {
-    let resolve = |entry: &mut LegEntry| entry.dtmf.resolve(digits);
-    let resolved = shared.legs.with_entry(leg, resolve).unwrap_or_default();
-    if recipient == DtmfRecipient::OtherParty {
-        for pending in resolved {
-            forward(shared, leg, pending);
-        }
+/// Applies the call actor's decision about pending digits.
+pub(super) fn route(shared: &Shared, leg: LegId, digits: &str, recipient: DtmfRecipient) {
+    for DtmfPress { digit, ms } in resolve_digits(shared, leg, digits, recipient) {
+        dtmf_reports::publish(shared, DtmfReport { leg, digit: digit.as_char(), duration_ms: ms, is_sent: false });
     }
+}
+
+/// Resolves the recipient of these pending digits. If it is the other party, forwards and returns them.
+pub(super) fn resolve_digits(shared: &Shared, leg: LegId, digits: &str, recipient: DtmfRecipient) -> Vec<DtmfPress> {
+    let resolve = |entry: &mut LegEntry| entry.dtmf.resolve(digits);
+    let mut resolved = shared.legs.with_entry(leg, resolve).unwrap_or_default();
+    resolved.retain(|_| recipient == DtmfRecipient::OtherParty);
+    let presses = resolved.iter().map(|pending| pending.press).collect();
+    resolved.into_iter().for_each(|pending| forward(shared, leg, pending));
+    presses
 }
 
 /// Forwards a digit to the peers of a leg.

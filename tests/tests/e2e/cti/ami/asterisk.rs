@@ -11,7 +11,7 @@ use strowger_tests::deb_package::DebPackage;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::{Client, LIBRARIES, Message};
-use super::{CALLER, Phones, dialplan, follower_address, headers, start};
+use super::{CALLER, Phones, dialplan, features, follower_address, headers, start};
 
 /// The events whose overall order is compared, with their headers.
 const ORDERED: [(&str, &str); 14] = [
@@ -62,6 +62,7 @@ fn ami_events_match_the_asterisk_trace() {
     ];
     assert_eq!(events.collect::<Vec<_>>(), expected, "{log}");
     messages.extend(trigger_remaining_events(&mut client, &phones));
+    messages.extend(features::exercise(&mut client, &phones));
     headers::check_strowger(&messages);
     dialplan::check_contexts(follower_address(&cluster), cluster.token(), &phones);
     assert!(cluster.panics().is_empty());
@@ -100,13 +101,18 @@ fn asterisk_sends_the_recorded_headers() {
     let mut client = Client::login(phones.server.ip(), "secret");
     let mut messages = check_trace("Asterisk", &mut client, &phones);
     messages.extend(trigger_remaining_events(&mut client, &phones));
+    messages.extend(features::exercise(&mut client, &phones));
     headers::check_asterisk(&messages);
 }
 
 fn start_asterisk(package: DebPackage) -> Asterisk {
-    let files = ["manager.conf", "queues.conf", "extensions.conf", "pjsip.conf"].map(|name| (name, read(name)));
+    let names = ["manager.conf", "queues.conf", "extensions.conf", "pjsip.conf", "res_parking.conf", "confbridge.conf"];
+    let files = names.map(|name| (name, read(name)));
     let asterisk = Asterisk::start_quiet(package, &files);
-    asterisk.command("module load res_pjsip_refer.so");
+    let modules = "res_pjsip_refer res_manager_devicestate bridge_holding bridge_softmix res_parking app_confbridge";
+    for module in modules.split(' ') {
+        asterisk.command(&format!("module load {module}.so"));
+    }
     asterisk
 }
 

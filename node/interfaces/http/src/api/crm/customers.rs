@@ -35,6 +35,7 @@ use strowger_service::{NodeContext, view};
 
 use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::merge;
+use crate::api::unknown_inputs::refuse_erasure;
 use crate::limits;
 
 pub async fn show(
@@ -147,6 +148,17 @@ pub async fn put(
     let old = old.map(|old| old.profile);
     if let Some(old) = old.as_ref().filter(|_| !mask.shows_numbers()) {
         input = unmask_profile(&mask, old, input);
+    }
+    if let Some(old) = &old {
+        refuse_erasure([
+            ("name", input.name.is_empty() && !old.name.is_empty()),
+            ("numbers", input.numbers.is_empty() && !old.numbers.is_empty()),
+            ("tags", input.tags.is_empty() && !old.tags.is_empty()),
+            ("fields", old.fields.keys().any(|name| !input.fields.contains_key(name))),
+            ("tier", input.tier.is_none() && old.tier.is_some()),
+            ("owner", input.owner.is_none() && old.owner.is_some()),
+            ("client", input.client.is_none() && old.client.is_some()),
+        ])?;
     }
     let profile = normalise_profile(&site, id, input, old.as_ref()).map_err(invalid_body)?;
     write(&context, command, profile, version).await

@@ -3,7 +3,8 @@
 mod appointments;
 pub mod batch_import;
 pub mod cases;
-pub mod connector_test;
+pub mod changes;
+mod connector_test;
 pub mod contact_import;
 mod customer_list;
 pub mod customers;
@@ -20,6 +21,7 @@ pub mod write_back;
 
 routes! {
     product_search => leads::products,
+    change_list => changes::list,
     customer_list => customer_list::list,
     customer_show => customers::show,
     customer_visit => visits::record,

@@ -204,6 +204,11 @@ pub async fn put(
     let old = old.map(|old| old.content);
     let mut input = RecordInput { id, customer: request.customer, client: request.client, fields: request.fields };
     if let Some(old) = &old {
+        crate::api::unknown_inputs::refuse_erasure([
+            ("fields", old.fields.keys().any(|name| !input.fields.contains_key(name))),
+            ("customer", input.customer.is_none() && old.customer.is_some()),
+            ("client", input.client.is_none() && old.client.is_some()),
+        ])?;
         fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut input.fields);
     }
     let write_options = (request.command, request.version);

@@ -26,6 +26,8 @@ pub fn complete(mut document: Value) -> Value {
         json!({"type": "string", "description": "Name of the token whose request caused the event."});
     add_union(schemas, "Event", &common, EVENT_TYPES.iter().map(event));
     super::enums::add_enums(&mut document);
+    describe_tags(&mut document["components"]);
+    super::examples::add_examples(&mut document);
     document
 }
 
@@ -82,8 +84,21 @@ fn event((kind, description, fields): &(&str, &str, &str)) -> Value {
     let mut properties = json!({"type": {"type": "string", "enum": [kind]}});
     for (name, is_integer) in event_types::fields(fields) {
         properties[name] = json!({"type": [if is_integer { "integer" } else { "string" }, "null"]});
+        properties[name]["description"] = json!(super::event_fields::description(kind, name));
     }
     json!({"type": "object", "description": description, "properties": properties})
+}
+
+/// The `type` of a tagged variant has no doc comment of its own.
+fn describe_tags(schema: &mut Value) {
+    if let Some(Value::Object(tag)) = schema.pointer_mut("/properties/type") {
+        tag.entry("description").or_insert_with(|| json!("Selects the other fields."));
+    }
+    match schema {
+        Value::Object(parts) => parts.values_mut().for_each(describe_tags),
+        Value::Array(parts) => parts.iter_mut().for_each(describe_tags),
+        _ => {}
+    }
 }
 
 fn event_stream() -> Value {
@@ -99,7 +114,8 @@ fn event_stream() -> Value {
             means that the token was revoked or has expired. The node pings every 5 s; after 30 s of \
             silence, switch nodes. A node serves 256 streams, at most 64 per non-admin token.\n\n\
             `call.ringing` and `call.answered` name the `extension`, and the `agent` signed in there, \
-            on every call: direct, queued, transferred, picked up or click-to-dial. An extension's \
+            on every call: direct, queued, transferred, picked up or click-to-dial. Like \
+            `call.ended`, they have the call's `from`, `to`, `direction` and `customer`. An extension's \
             phones share one `call.ringing`, and each of its Follow Me numbers has another.\n\n\
             `coalesce` suits a dashboard that only needs to know when to refresh. Under load, events \
             then arrive every 100 ms, with one `agent.state`, `call.arrived`, `call.queued`, \

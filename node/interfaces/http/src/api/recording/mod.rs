@@ -235,6 +235,8 @@ pub async fn review(
     Body(request): Body<api::RecordingReviewRequest>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let api::RecordingReviewRequest { score: rating, text } = request;
+    let has_comment = reader.find_recording(&id)?.review.is_some_and(|review| !review.text.is_empty());
+    super::unknown_inputs::refuse_erasure([("text", text.is_empty() && has_comment)])?;
     change(&reader, &id, RecordingChange::Review { rating, text }).await
 }
 

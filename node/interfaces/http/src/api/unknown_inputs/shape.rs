@@ -32,6 +32,10 @@ impl Shape {
         Self { fields: Some(BTreeMap::new()), ..Self::default() }
     }
 
+    pub fn declares(&self, name: &str) -> bool {
+        self.field(name).is_some()
+    }
+
     /// Reports the path and name of each unknown field. Values stay unparsed, since they may be whole files.
     pub fn find_unknown(&self, json: &str, path: &str, report: &mut dyn FnMut(&str, &str)) {
         if self.allows_anything() {

@@ -636,6 +636,9 @@ impl EventScopeFilter {
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
         }
+        if self.redacts_customers && event.kind.starts_with("call.") {
+            event.fields.retain(|(name, _)| name != "customer");
+        }
         if is_hidden && event.text("code") == Some(code::AGENT_HELP) {
             for (_, value) in &mut event.fields {
                 if let Value::Text(text) = value {
