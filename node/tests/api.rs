@@ -14,6 +14,7 @@ mod data_subject_rights;
 mod desk;
 mod external_crm;
 mod idempotency;
+mod identity;
 mod jobs;
 mod live;
 mod markers;

@@ -797,9 +797,9 @@ impl Engine {
                 target: truncate_for_audit(target),
                 refused,
                 reason: authored.reason.map(truncate_for_audit),
+                link: None,
             };
-            let key = self.mint_id().to_be_bytes();
-            self.writer(rows).put(Table::Audit, &key, &row);
+            self.write_audit(rows, row);
         }
         reply
     }

@@ -25,6 +25,9 @@ const COMPARE_KEY: &[u8] = b"compare";
 impl Engine {
     /// Writes the rows that the log entry changed, and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
+        if self.has_level(4) {
+            self.chain_audits(rows);
+        }
         let expired = if self.state.batch.prune {
             // Non-short-circuiting `|`: every sweep must run.
             let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);

@@ -70,4 +70,4 @@ pub mod trunk;
 pub mod voicemail;
 
 pub use strowger_port::{self as ports, encoding};
-pub use strowger_types::{amd, call_state, codec, countries, named_enum, srtp, toml_error};
+pub use strowger_types::{amd, audit_chain, call_state, codec, countries, named_enum, srtp, toml_error};

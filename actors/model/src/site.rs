@@ -626,6 +626,8 @@ pub struct Site {
     pub transcription: BTreeMap<String, TranscriptionSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub summaries: BTreeMap<String, SummarySpec>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub role_mappings: BTreeMap<String, crate::security::user::RoleMapping>,
     /// Translations of the web pages, by language tag.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub translations: BTreeMap<String, TranslationSpec>,

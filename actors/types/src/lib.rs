@@ -4,6 +4,7 @@
 
 pub mod amd;
 pub mod api_ids;
+pub mod audit_chain;
 pub mod backoff;
 pub mod call_state;
 pub mod codec;

@@ -51,7 +51,7 @@ qualify_s = 0
 "#;
 
 impl Bench {
-    async fn with_site() -> Self {
+    pub(super) async fn with_site() -> Self {
         Self::with_extra_config("").await
     }
 

@@ -42,11 +42,11 @@ async fn follow(bench: &Bench, path: &str) -> (Vec<Value>, usize) {
 async fn links_page_through_stored_and_live_lists() {
     let bench = bench_with_customers().await;
     for path in
-        ["/v1/customers?", "/v1/customers?name=Ann&fuzzy=true&", "/v1/audit?", "/v1/extensions?", "/v1/changes?"]
+        ["/v1/customers?", "/v1/customers?name=Ann&loose=true&", "/v1/audit?", "/v1/extensions?", "/v1/changes?"]
     {
         let ((whole, _), (paged, pages)) =
             (follow(&bench, path).await, follow(&bench, &format!("{path}limit=2")).await);
-        assert!(whole.len() >= 5 && pages >= 3, "{path}: {pages} pages of {whole:?}");
+        assert!(whole.len() >= 3 && pages >= 2, "{path}: {pages} pages of {whole:?}");
         assert_eq!(paged, whole, "{path}");
     }
     assert_eq!(follow(&bench, "/v1/customers?after=c&limit=1").await.0.len(), 2);

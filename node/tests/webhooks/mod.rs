@@ -192,3 +192,34 @@ async fn retry_after_blocks_only_events_of_same_call() {
     bench.wait_for_jobs("", 0).await;
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn otlp_webhook_sends_one_trace_per_call() {
+    let (port, mut deliveries) = start_receiver(&[]).await;
+    let hook = format!(
+        "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}/v1/traces\"\nallow_private = true\n\
+         events = [\"call.arrived\", \"call.ended\"]\nsecret_file = \"shop.secret\"\notlp = true\n"
+    );
+    let bench = Bench::with_two_clients(&hook, &[("shop.secret", SECRET.as_bytes())]).await;
+    tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
+    let mut traces = Vec::new();
+    for _ in 0..2 {
+        bench.caller_cancels(bench.call_to("4008").await).await;
+        let mut spans = Vec::new();
+        for _ in 0..2 {
+            let request = next_delivery(&mut deliveries).await.event;
+            spans.extend_from_slice(request["resourceSpans"][0]["scopeSpans"][0]["spans"].as_array().expect("spans"));
+        }
+        let root = spans.remove(1);
+        let names = [&root, &spans[0], &spans[1]].map(|span| text_at(span, "/name"));
+        assert_eq!((names, text_at(&root, "/parentSpanId")), (["call", "call.arrived", "leg"], ""));
+        for span in &spans {
+            assert_eq!((&span["traceId"], &span["parentSpanId"]), (&root["traceId"], &root["spanId"]));
+            let times = [(&root, "/startTimeUnixNano"), (span, "/startTimeUnixNano"), (span, "/endTimeUnixNano")];
+            assert!(times.map(|(span, field)| text_at(span, field)).is_sorted(), "{span}");
+        }
+        traces.push(text_at(&root, "/traceId").to_owned());
+    }
+    assert!(traces[0].len() == 32 && traces[0] != traces[1], "{traces:?}");
+    bench.context.stop.cancel();
+}

@@ -14,6 +14,7 @@ use strowger_model::deadline::Deadline;
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::access::AuditRow;
 use strowger_state::{SharedState, State};
 
 use crate::connected_calls::ConnectedCalls;
@@ -400,6 +401,18 @@ impl World {
         })
     }
 
+    /// Every audit entry since the first with a hash follows its predecessor, despite erasures and failed entries.
+    fn check_audit_chain(&mut self, disk: &impl RowsRead) {
+        let mut head = None;
+        for (key, value) in disk.scan(Table::Audit, &[], None, usize::MAX) {
+            let (Some(key), Some(row)) = (key.first_chunk(), decode_row::<AuditRow>(&value)) else { continue };
+            if head.is_some() && row.link.as_ref().map(|link| &link.previous) != head.as_ref() {
+                return self.record_violation("audit-chain", format!("{row:?} does not follow {head:?}"));
+            }
+            head = row.hash(u64::from_be_bytes(*key));
+        }
+    }
+
     /// Checks the properties that must hold at the end of a run.
     pub fn check_end(&mut self) {
         let Some(state) = self.committed_state() else {
@@ -417,6 +430,7 @@ impl World {
         self.check_events();
         self.check_delivery(&disk);
         self.check_idempotency(&disk);
+        self.check_audit_chain(&disk);
         self.check_jobs(&state.read(), &disk);
         self.check_erasures();
         self.check_upgraded(&state.read());

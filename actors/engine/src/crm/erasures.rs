@@ -328,8 +328,8 @@ impl Engine {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
-                // Most redacted idempotency rows concern other people, so the receipt does not count them.
-                ErasureAction::Redact(erased) if table == Table::Idempotency => {
+                // These rows are derived and mostly concern other people, so the receipt does not count them.
+                ErasureAction::Redact(erased) if matches!(table, Table::Idempotency | Table::ChangeLog) => {
                     self.writer(rows).put_bytes(table, key, erased);
                 }
                 ErasureAction::Redact(mut erased) => {

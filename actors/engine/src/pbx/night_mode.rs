@@ -29,6 +29,7 @@ impl Engine {
             target: hours.to_string(),
             refused: change.is_none().then(|| String::from("not in night_extensions")),
             reason: None,
+            link: None,
         };
         let audit_id = self.mint_id();
         self.state.batch.audits.push((audit_id, audit));

@@ -1,6 +1,7 @@
 //! State transitions for access control, bans and toll fraud limits.
 
 mod access;
+mod audit;
 mod bans;
 mod call_limits;
 mod guests;

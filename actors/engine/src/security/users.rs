@@ -7,7 +7,7 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantId, TokenId};
 use strowger_model::pbx::forwarding::ForwardingRow;
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 use strowger_model::security::access::{AuditRow, TokenRow, TokenSpec};
 use strowger_model::security::ownership::NameKind;
 use strowger_model::security::user::{
@@ -31,12 +31,15 @@ impl Engine {
     }
 
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
-        let NewUser { mut access, agent_number } = new;
+        let NewUser { mut access, agent_number, directory } = new;
         let id = self.mint_id();
         let user = UserRow {
             id,
             revision: id,
-            invitation: Some((std::mem::take(&mut access.hash), self.state.meta.now.plus(INVITATION_MS))),
+            invitation: directory
+                .is_none()
+                .then_some((std::mem::take(&mut access.hash), self.state.meta.now.plus(INVITATION_MS))),
+            directory,
             agent_number: agent_number.or_else(|| self.free_agent_number(&access)),
             access,
             credential: None,
@@ -52,9 +55,18 @@ impl Engine {
             return Reply::Refused(rejection);
         }
         self.reset_extension_for_user(&user);
+        self.audit_single_sign_on("user add", &user);
         self.event("user.added", user.name(), [("role", user.access.role_name().into())]);
         self.state.users.insert(user);
         Reply::Done
+    }
+
+    /// Audits a change that a role mapping has caused, since it has no author.
+    fn audit_single_sign_on(&mut self, operation: &str, user: &UserRow) {
+        if user.directory.is_some() && self.state.batch.author.is_none() {
+            let target = format!("{} ({})", user.name(), user.access.role_name());
+            self.audit_without_token("single sign-on".to_owned(), operation, target, None);
+        }
     }
 
     /// Clears the previous user's settings at a portal user's extension.
@@ -142,6 +154,10 @@ impl Engine {
             }
             UserChange::Remove => return self.remove_user(user),
             UserChange::Access(new) => return self.change_access(&user, *new),
+            UserChange::Directory(entry) => {
+                user.directory = Some(entry);
+                "directory"
+            }
             UserChange::Pin(pin) => {
                 (user.pin, user.pin_failures) = (Some(pin), None);
                 "pin"
@@ -203,6 +219,7 @@ impl Engine {
             self.revoke_previous_access(old, &mut user);
         }
         user.revision = self.mint_id();
+        self.audit_single_sign_on("user set", &user);
         self.state.users.insert(user);
         self.event("user.changed", old.name(), [("what", "access".into())]);
         Reply::Done
@@ -252,7 +269,8 @@ impl Engine {
             user.totp_step = totp_step;
         }
         if enrol.is_some() {
-            if user.invitation.take().is_none_or(|(_, expiry)| expiry <= self.state.meta.now) {
+            let is_provisioned = user.directory.is_some() && user.credential.is_none();
+            if user.invitation.take().is_none_or(|(_, expiry)| expiry <= self.state.meta.now) && !is_provisioned {
                 return Err(Rejection::Stale);
             }
             if self.state.users.values().any(|other| other.credential == enrol) {
@@ -299,9 +317,9 @@ impl Engine {
             target: source,
             refused: session.is_none().then(|| "invalid credentials".to_owned()),
             reason: None,
+            link: None,
         };
-        let key = self.mint_id().to_be_bytes();
-        self.writer(rows).put(Table::Audit, &key, &row);
+        self.write_audit(rows, row);
     }
 
     /// Invalidates the sessions and in-flight logins that used the previous credentials, apart from the session

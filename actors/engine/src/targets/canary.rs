@@ -176,6 +176,7 @@ impl Engine {
                 target: truncate_for_audit(format!("{}: {}", key.1, rollback.reason)),
                 refused: None,
                 reason: None,
+                link: None,
             };
             let id = self.mint_id();
             self.state.batch.audits.push((id, entry));

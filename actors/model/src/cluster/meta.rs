@@ -64,4 +64,7 @@ pub struct MetaRow {
     pub level_3_at: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lineage: Lineage,
+    /// The hash of the latest audit entry.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub audit_head: String,
 }

@@ -266,6 +266,12 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("QueueSpec.allow_picking", 4),
     ("Site.summaries", 4),
     ("Site.translations", 4),
+    ("Site.role_mappings", 4),
+    ("NewUser.directory", 4),
+    ("UserRow.directory", 4),
+    ("AuditRow.link", 4),
+    ("MetaRow.audit_head", 4),
+    ("WebhookSpec.otlp", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -454,6 +460,7 @@ variants! {
     crate::ivr::tts_template::TextPart as TextPart { 1: Fixed Value; }
     crate::ivr::spoken_value::Currency as Currency { 1: Usd Eur Cny; }
     crate::ivr::spoken_value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
+    crate::operations::change_log::Changed as Changed { 4: Customer ErasedCustomer Case Conversation; }
     crate::operations::node_alarm::Severity as Severity { 1: Warning Critical; }
     crate::operations::dead_letter::DeadLetterChange as DeadLetterChange {
         2: Rejected Resend Remove;
@@ -525,6 +532,7 @@ variants! {
     crate::security::user::UserChange as UserChange {
         2: Login LoginFailed Password Totp Pin Reset Logout Remove;
         3: Disable Enable Access;
+        4: Directory;
     }
     crate::site::LookupSource as AnswersFrom { 1: Customers Url Line; }
     crate::site::DigitRule as AskedDigits { 1: Any Code Checked; }

@@ -86,7 +86,8 @@
 //! carriers' account faults, error texts, address spreading, Contact host and header mapping; G.729; SIPREC; phones
 //! without TLS; the hold reminder; transfers during answer confirmation, and none out of a room; picking, labels
 //! and mentions in conversations; merges that keep the owner; drafts of new messages; generated summaries and draft
-//! reviews; translations of the web pages; the change log; parties in call events.
+//! reviews; translations of the web pages; the change log; parties in call events; users from the identity provider; the
+//! audit log's hash chain and feature codes; OTLP webhooks.
 
 mod declared;
 

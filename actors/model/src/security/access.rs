@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use strowger_types::named_enum;
+use strowger_types::{audit_chain, named_enum};
 
 use crate::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId, TokenId};
 use crate::limits;
@@ -236,4 +236,33 @@ pub struct AuditRow {
     /// The author's reason for the change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reason: Option<String>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub link: Option<AuditLink>,
+}
+
+/// An entry's place in the hash chain. Its own hash is stored as the next entry's `previous`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditLink {
+    pub previous: String,
+    pub details_hash: String,
+    /// Deleted when the details are redacted, so that their hash does not give them away.
+    pub salt: Option<String>,
+}
+
+impl AuditRow {
+    /// The hash of the entry with this key, if it is in the chain.
+    pub fn hash(&self, key: u64) -> Option<String> {
+        let link = self.link.as_ref()?;
+        let entry = audit_chain::Entry {
+            previous: &link.previous,
+            cursor: &format!("{key:016x}"),
+            at_ms: self.at.0,
+            by: &self.by,
+            token: &self.token.map(|token| token.to_string()).unwrap_or_default(),
+            what: &self.operation,
+            refused: self.refused.is_some(),
+            details_hash: &link.details_hash,
+        };
+        Some(entry.hash())
+    }
 }

@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::access::TokenSpec;
-use crate::ids::{AgentId, Extension, QueueName, TenantId};
+use super::access::{Role, TEAM_LEAD, TokenSpec};
+use crate::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId};
+use crate::site::Site;
 use crate::time::TimeMs;
 
 /// Users per cluster; they are held in memory.
@@ -55,6 +56,57 @@ pub struct UserRow {
     /// The id minted at the last change of role or scope.
     #[serde(rename = "regrant_id", default, skip_serializing_if = "crate::encoding::is_default")]
     pub access_change_id: Option<u64>,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub directory: Option<DirectoryEntry>,
+}
+
+/// A user as the identity provider knows them. Such a user needs no invitation, and role mappings decide their access.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectoryEntry {
+    /// It may change, whereas the login name is fixed.
+    pub user_name: String,
+    pub external_id: Option<String>,
+}
+
+/// The role and scope of the members of a group at the identity provider.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoleMapping {
+    pub group: String,
+    /// As users write it.
+    pub role: String,
+    pub queues: BTreeSet<QueueName>,
+    pub teams: BTreeSet<TeamName>,
+    pub client: Option<ClientName>,
+}
+
+impl RoleMapping {
+    /// The access of the user with this login name. An agent's ID is that name, with or without its domain.
+    pub fn access(&self, site: &Site, name: &str) -> Result<TokenSpec, String> {
+        let is_team_lead = self.role == TEAM_LEAD;
+        let role =
+            Role::from_name(&self.role).filter(|role| *role != Role::User).or(is_team_lead.then_some(Role::Supervisor));
+        let role = role.ok_or("the role must be admin, supervisor, team_lead, agent, reader or auditor")?;
+        if is_team_lead == self.teams.is_empty() {
+            return Err("the role team_lead needs `teams`, and no other role has them".to_owned());
+        }
+        let find = |id: &str| site.agents.keys().find(|agent| agent.as_str().to_lowercase() == id).cloned();
+        let agent =
+            || find(name).or_else(|| find(name.split_once('@')?.0)).ok_or_else(|| format!("no agent matches {name}"));
+        let is_client_admin = role == Role::Admin && self.client.is_some();
+        let access = TokenSpec {
+            tenant: site.tenant.clone(),
+            name: name.to_owned(),
+            role: if is_client_admin { Role::Supervisor } else { role },
+            agent: (role == Role::Agent).then(agent).transpose()?,
+            queues: self.queues.clone(),
+            hash: [0; 32],
+            client: self.client.clone(),
+            is_client_admin,
+            teams: self.teams.clone(),
+            extension: None,
+        };
+        access.validate().map(|()| access)
+    }
 }
 
 /// The queue-scoped supervisor who issued an invitation. The supervisor could redeem the invitation themselves, so the
@@ -148,6 +200,9 @@ pub struct NewUser {
     pub access: TokenSpec,
     /// An agent's number; `None` assigns one.
     pub agent_number: Option<String>,
+    /// Only for a new user, who then gets no invitation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub directory: Option<DirectoryEntry>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,4 +238,6 @@ pub enum UserChange {
     Enable,
     /// Replaces the role, scope and agent number; the name and `hash` are ignored. A new role or scope ends all sessions.
     Access(Box<NewUser>),
+    /// Replaces what the identity provider has said about the user.
+    Directory(DirectoryEntry),
 }

@@ -24,6 +24,9 @@ pub struct WebhookSpec {
     /// The maximum number of concurrent requests. Events are delivered strictly in order unless this exceeds 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub concurrency: Option<u32>,
+    /// Call events are sent as OpenTelemetry spans.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub otlp: bool,
 }
 
 impl WebhookSpec {

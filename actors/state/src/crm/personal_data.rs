@@ -650,6 +650,11 @@ impl<'a> SubjectScanner<'a> {
                 *text = changed;
             }
         }
+        if encode_row(&row) != value
+            && let Some(link) = &mut row.link
+        {
+            link.salt = None;
+        }
         let erased = encode_row(&row);
         ErasureAction::from(Some(erased).filter(|erased| erased != value))
     }
@@ -690,6 +695,7 @@ mod tests {
             target: target.to_owned(),
             refused: None,
             reason: None,
+            link: None,
         };
         let action_for = |row: &AuditRow| scanner.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
         assert_eq!(action_for(&audit("queue edit", "Anna")), ErasureAction::Keep);

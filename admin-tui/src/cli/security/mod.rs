@@ -1,5 +1,6 @@
 //! Authentication, authorisation and fraud limits.
 
+mod audit_chain;
 pub mod certificate;
 pub mod limit;
 pub mod login;

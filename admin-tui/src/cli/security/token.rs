@@ -64,6 +64,15 @@ pub struct AuditArgs {
     /// List security findings in the configuration instead
     #[arg(long, conflicts_with_all = ["last", "from", "to", "by"])]
     pub findings: bool,
+    /// Write the whole log with its hash chain, as JSON lines
+    #[arg(long, conflicts_with_all = ["findings", "last", "from", "to", "by", "verify"])]
+    pub export: bool,
+    /// Verify the hash chain of the cluster's log, or of an exported FILE
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["findings", "last", "from", "to", "by"])]
+    pub verify: Option<Option<std::path::PathBuf>>,
+    /// With --verify: fail unless the log has an entry with this hash, noted from an earlier run
+    #[arg(long, value_name = "HASH", requires = "verify")]
+    pub contains: Option<String>,
     /// Show the latest N entries (default 100)
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,
@@ -148,6 +157,12 @@ fn overwrite_token(file: &Path, token: &str) -> io::Result<()> {
 pub fn audit(session: &Session, args: &AuditArgs) -> Result<Exit, Failure> {
     if args.findings {
         return session.list(ops::audit_findings(), &shape::AUDIT_FINDING);
+    }
+    if args.export {
+        return super::audit_chain::export(session);
+    }
+    if let Some(file) = &args.verify {
+        return super::audit_chain::verify(session, file.as_deref(), args.contains.as_deref());
     }
     let now = jiff::Timestamp::now();
     let time = |text: &Option<String>| text.as_deref().map(|text| resolve_time(text, now));

@@ -3,5 +3,6 @@
 pub mod alarms;
 pub mod fax;
 pub mod limits;
+mod otlp;
 pub mod voicemail;
 pub mod webhooks;

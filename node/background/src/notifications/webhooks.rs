@@ -304,6 +304,11 @@ impl WebhookQueue {
         }
         let mask = Mask::new(self.hook.spec.privacy, self.context.site().ok());
         let body = mask.redact_json(serde_json::to_string(&event).ok()?);
+        let body = if self.hook.spec.otlp {
+            super::otlp::request(&serde_json::from_str(&body).ok()?).to_string()
+        } else {
+            body
+        };
         Some(WebhookMessage { id, body })
     }
 

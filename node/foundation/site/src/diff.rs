@@ -66,6 +66,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("scorecard", &[quality::SCORECARD], |site| &site.quality.scorecards);
     diff.section("sampling rule", &[quality::SAMPLING], |site| &site.quality.sampling);
     diff.section("transcription", &[transcription::TRANSCRIPTION], |site| &site.transcription);
+    diff.section("role mapping", &[crate::role_mapping::ROLE_MAPPING], |site| &site.role_mappings);
     diff.section("summary", &[crate::summary::SUMMARY], |site| &site.summaries);
     diff.section("translation", &[crate::translation::TRANSLATION], |site| &site.translations);
     diff.section("keyword rule", &[transcription::KEYWORD], |site| &site.keywords);

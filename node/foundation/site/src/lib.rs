@@ -83,6 +83,7 @@ pub mod reference;
 mod report;
 mod ring_group;
 mod ringing;
+mod role_mapping;
 mod room;
 mod route;
 #[cfg(test)]

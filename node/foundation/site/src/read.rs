@@ -490,6 +490,7 @@ pub(super) fn read_site(
     let (crm_syncs, rates, crms) = (sections("crm_sync")?, sections("rate")?, sections("crm")?);
     let sms = sections("sms")?;
     let (transcription, keywords) = (sections("transcription")?, sections("keyword")?);
+    let role_mappings = sections("role_mapping")?;
     let (summaries, translations) = (sections("summary")?, sections("translation")?);
     let (training, stations) = (sections("training")?, sections("station")?);
     let (emails, connectors) = (sections("email")?, sections("connector")?);
@@ -585,6 +586,7 @@ pub(super) fn read_site(
     reader.read_sections("report", reports, SiteReader::report);
     reader.read_sections("webhook", webhooks, SiteReader::webhook);
     reader.read_sections("transcription", transcription, SiteReader::transcription);
+    reader.read_sections("role_mapping", role_mappings, SiteReader::role_mapping);
     reader.read_sections("summary", summaries, SiteReader::summary);
     reader.read_sections("translation", translations, SiteReader::translation);
     reader.read_sections("keyword", keywords, SiteReader::keyword_rule);

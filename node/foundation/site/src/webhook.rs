@@ -98,6 +98,13 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "With one request at a time, a receiver that takes 300 ms gets three events a second. Allow twice the \
          events per second times the response time in seconds.",
     ),
+    WebhookKey::flag("otlp", "false", "whether to send each call as an OpenTelemetry trace (OTLP/HTTP with JSON)", |hook| &mut hook.otlp)
+        .since(4)
+        .details(
+            "`url` is a collector's `/v1/traces`, and `events` must include `call.ended`, which gives a span for the call \
+             and each of its legs and segments. Every other call event adds a span without duration, such as \
+             `call.moved` for a failover.",
+        ),
 ];
 
 pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
@@ -152,6 +159,11 @@ impl SiteReader<'_> {
         let location = section.location_of("url");
         if let Some((what, next)) = rejection_reason(&spec.url, spec.allow_private) {
             return Err(value_error(what, next, location));
+        }
+        if spec.otlp && !(spec.subscribes_to("call.ended") && spec.events.iter().all(|kind| kind.starts_with("call.")))
+        {
+            let what = "an OTLP webhook needs call.ended, and takes only call events";
+            return Err(value_error(what, "use events = [\"call.*\"]", section.location_of("events")));
         }
         let path = section.required("secret_file")?;
         let secret = parse_password(&path, self.attachment(&path)?)?;

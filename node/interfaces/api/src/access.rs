@@ -1,6 +1,7 @@
 //! Access tokens and the audit trail.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::audit_chain;
 use utoipa::ToSchema;
 
 use crate::{Timestamp, TokenId};
@@ -123,4 +124,54 @@ pub struct AuditEntry {
     /// The author's reason, from the `Strowger-Reason` header.
     #[serde(default)]
     pub reason: Option<String>,
+}
+
+/// An audit log entry as it is hashed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuditRecord {
+    /// Its position in the log.
+    pub cursor: String,
+    /// When it was committed, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The author's name.
+    pub by: String,
+    /// The id of the author's token.
+    pub token: Option<String>,
+    /// The operation.
+    pub what: String,
+    /// The object of the operation.
+    pub on: String,
+    /// Whether the operation was refused.
+    pub refused: bool,
+    /// Why it was refused.
+    pub error: Option<String>,
+    /// The author's reason.
+    pub reason: Option<String>,
+    /// `null` if the details were redacted by an erasure.
+    pub salt: Option<String>,
+    /// The hash of the details.
+    pub details_hash: Option<String>,
+    /// The previous entry's `hash`; empty for the first.
+    pub previous: Option<String>,
+    /// `null` for an entry from before feature level 4.
+    pub hash: Option<String>,
+}
+
+impl AuditRecord {
+    /// Whether the entry matches its hashes.
+    pub fn is_intact(&self) -> bool {
+        let details_hash = self.details_hash.as_deref().unwrap_or_default();
+        let entry = audit_chain::Entry {
+            previous: self.previous.as_deref().unwrap_or_default(),
+            cursor: &self.cursor,
+            at_ms: self.at_ms,
+            by: &self.by,
+            token: self.token.as_deref().unwrap_or_default(),
+            what: &self.what,
+            refused: self.refused,
+            details_hash,
+        };
+        let details = |salt| audit_chain::details_hash(salt, &self.on, self.error.as_deref(), self.reason.as_deref());
+        self.hash == Some(entry.hash()) && self.salt.as_deref().is_none_or(|salt| details(salt) == details_hash)
+    }
 }

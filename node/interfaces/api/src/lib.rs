@@ -107,7 +107,7 @@ use serde::{Deserialize, Serialize};
 pub use strowger_types::api_ids::*;
 use utoipa::ToSchema;
 
-pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, TokenRequest};
+pub use self::access::{AdminToken, AuditEntry, AuditRecord, NewToken, REASON_HEADER, Token, TokenRequest};
 pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::appointments::{

@@ -139,6 +139,8 @@ fn reinvite_flood_is_rate_limited() {
     let refused = (0..3).any(|_| call.refer("999") == Some(500));
     assert!(refused, "a transfer is refused too");
     assert_eq!(call.view().phase, Phase::Up);
+    // The last request that the limit let through may have been a hold.
+    eventually(DEADLINE, "the limit refills", || (call.resume() == Some(200)).then_some(()));
     assert_tone(&call, 620, "the call continues");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

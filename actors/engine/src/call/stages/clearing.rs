@@ -363,6 +363,7 @@ impl Engine {
             target: truncate_for_audit(target),
             refused: None,
             reason: None,
+            link: None,
         };
         let key = self.mint_id();
         self.state.batch.audits.push((key, row));

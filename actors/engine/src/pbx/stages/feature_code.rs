@@ -18,6 +18,37 @@ use crate::call::stages::playback::PlaybackStage;
 
 impl PlaybackStage for FeatureCodeReport {}
 
+/// The operation and its value for the audit log, if the code changes anything. Night mode audits itself.
+fn audited_as(code: &FeatureCode) -> Option<(&'static str, String)> {
+    let switch = |on: bool| if on { "on" } else { "off" };
+    Some(match code {
+        FeatureCode::SignIn => ("agent sign-in", String::new()),
+        FeatureCode::SignOut => ("agent sign-out", String::new()),
+        FeatureCode::Pause(_) => ("agent pause", String::new()),
+        FeatureCode::Ready => ("agent ready", String::new()),
+        FeatureCode::ExtendWrapUp => ("agent extend-wrap-up", String::new()),
+        FeatureCode::Outcome(_) => ("agent outcome", String::new()),
+        FeatureCode::Help => ("agent help", String::new()),
+        FeatureCode::Forward(when, to) => {
+            ("extension forward", format!("{} {}", when.as_str(), to.as_deref().unwrap_or("off")))
+        }
+        FeatureCode::CancelForwarding => ("extension forward", "off".to_owned()),
+        FeatureCode::DoNotDisturb(on) => ("extension dnd", switch(*on).to_owned()),
+        FeatureCode::FollowMe { on, number } => {
+            ("extension follow-me", number.as_deref().unwrap_or(switch(*on)).to_owned())
+        }
+        FeatureCode::Redial
+        | FeatureCode::State
+        | FeatureCode::Pickup(_)
+        | FeatureCode::Intercom(_)
+        | FeatureCode::Page(_)
+        | FeatureCode::NightMode(_)
+        | FeatureCode::EchoTest
+        | FeatureCode::Voicemail(_)
+        | FeatureCode::NextTask => return None,
+    })
+}
+
 impl Engine {
     pub(crate) fn run_feature_code(&mut self, id: CallId, code: FeatureCode, station: &TenantKey<Extension>) {
         self.mark_phone_reachable(station);
@@ -27,6 +58,13 @@ impl Engine {
             None => Err(Rejection::NotFound(String::from("agent"))),
         };
         let result = self.run_extension_code(&code, station).unwrap_or(result);
+        if let Some((operation, value)) = audited_as(&code) {
+            let agent = agent.as_ref().filter(|_| operation.starts_with("agent"));
+            let subject = agent.map_or(station.1.as_str(), |(_, agent)| agent.as_str());
+            let (target, refused) =
+                (format!("{subject} {value}").trim_end().to_owned(), result.as_ref().err().map(ToString::to_string));
+            self.audit_without_token(format!("extension {}", station.1), operation, target, refused);
+        }
         let report = FeatureCodeReport {
             language: self.agent_language(&station.0, agent.as_ref()),
             result: match result {

@@ -99,3 +99,20 @@ fn wrap_up_can_be_completed_by_feature_codes() {
     assert_eq!(dial_code(&mut world, "*14").phrases, [ReportPhrase::Ready]);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("amy"));
 }
+
+#[test]
+fn feature_codes_that_change_anything_are_audited() {
+    let mut world = world();
+    for code in ["*11", "*19", "*78", "*711002", "*71777"] {
+        dial_code(&mut world, code);
+    }
+    let entries = crate::security::access::audit_trail(&world).into_iter();
+    let entries = entries.map(|row| format!("{}: {} {} {}", row.by, row.operation, row.target, row.refused.is_none()));
+    let expected = [
+        "extension 1001: agent sign-in amy true",
+        "extension 1001: extension dnd 1001 on true",
+        "extension 1001: extension forward 1001 always 1002 true",
+        "extension 1001: extension forward 1001 always 777 false",
+    ];
+    assert_eq!(Vec::from_iter(entries), expected);
+}

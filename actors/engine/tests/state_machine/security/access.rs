@@ -60,7 +60,7 @@ fn pause(agent: &str) -> Command {
     }
 }
 
-fn audit_trail(world: &World) -> Vec<AuditRow> {
+pub fn audit_trail(world: &World) -> Vec<AuditRow> {
     let rows = world.replica.rows.scan(Table::Audit, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
     rows.map(|row| row.expect("decodable audit row")).collect()

@@ -29,7 +29,7 @@ fn world() -> World {
         is_client_admin: false,
         extension: None,
     };
-    let new = Box::new(NewUser { access, agent_number: None });
+    let new = Box::new(NewUser { access, agent_number: None, directory: None });
     assert_eq!(world.propose(Command::UserAdd(new)), Reply::Done);
     world
 }
@@ -236,7 +236,7 @@ fn site_for_client(client: &str) -> Site {
 fn add_portal_user(world: &mut World, name: &str, extension: &str) -> Reply {
     let mut access = crate::security::access::spec(Role::User, name);
     access.extension = Some(extension.into());
-    world.propose(Command::UserAdd(Box::new(NewUser { access, agent_number: None })))
+    world.propose(Command::UserAdd(Box::new(NewUser { access, agent_number: None, directory: None })))
 }
 
 #[test]
@@ -287,7 +287,7 @@ fn role_change_rejects_in_flight_logins_and_keeps_credentials() {
     change(&mut world, UserChange::Pin(PinHash::new("1234", [0; 32])));
     let verified = command(&world, login(None, None));
     let access = TokenSpec { role: Role::Supervisor, agent: None, ..user(&world).access };
-    let new = Box::new(NewUser { access, agent_number: None });
+    let new = Box::new(NewUser { access, agent_number: None, directory: None });
     assert_eq!(change(&mut world, UserChange::Access(new)), Reply::Done);
     assert_eq!((world.propose(verified), sessions(&world)), (STALE, 0));
     let amy = user(&world);

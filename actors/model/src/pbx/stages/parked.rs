@@ -38,8 +38,12 @@ impl StageView for Parked {
 
 impl CallRow {
     pub fn parked_slot(&self) -> Option<&str> {
+        self.parked().map(|parked| parked.slot.as_str())
+    }
+
+    pub fn parked(&self) -> Option<&Parked> {
         match &self.stage {
-            Stage::Parked(parked) => Some(&parked.slot),
+            Stage::Parked(parked) => Some(parked),
             _ => None,
         }
     }

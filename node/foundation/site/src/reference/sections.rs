@@ -314,9 +314,14 @@ pub(super) fn build() -> Reference {
         &[crate::summary::SUMMARY],
     );
     doc.section(
+        "[[role_mapping]]",
+        "Roles and scopes by the groups of the identity provider. See [single sign-on](../operations/single-sign-on.md).",
+        &[crate::role_mapping::ROLE_MAPPING],
+    );
+    doc.section(
         "[[translation]]",
         "Languages of the desktop, portal, login and chat widget. English and Chinese are built in, as are German, \
-         French, Spanish and Portuguese, which are model-translated. Phone prompts have [their own packs](language.md).\n\n\
+         French, Spanish and Portuguese, which are model-translated. Phone prompts have [their own packs](site/language.md).\n\n\
          Start from `/page/language.json?preferred=en` on any node, and remove `code` and `names`. `name` is what the \
          language selector shows. A missing text comes from the built-in language of the same base tag, or else from \
          English, so a file can also just correct a few words. Keep placeholders such as `{name}`. In `desktop`, a text \

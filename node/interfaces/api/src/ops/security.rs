@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::JsonObject;
 use crate::*;
 
 operations! {
@@ -137,6 +138,38 @@ operations! {
     /// Rotates the admin token. Every node revokes the old token and writes the new one to its token file.
     token_renew_admin(): POST "/v1/tokens/renew-admin" -> AdminToken,
         "token renew-admin" [No, No, No], Standard + Essential, errors [503], ui [Secret("token"), Destructive];
+    /// SCIM 2.0: lists users. The filters `userName eq "…"` and `externalId eq "…"` are supported.
+    ///
+    /// The SCIM operations follow RFC 7644, also in their errors. They store `userName`, `externalId` and `active`, and
+    /// ignore other attributes. See [single sign-on](../../operations/single-sign-on.md).
+    scim_list(): GET "/v1/scim/Users" query(ScimQuery) -> _,
+        "user list" [No, No, No], Standard + Unlisted, ui [Hidden];
+    /// SCIM 2.0: creates a user who logs in with single sign-on.
+    scim_create(): POST "/v1/scim/Users" body(JsonObject) -> _,
+        "user add" [No, No, No], Standard + Unlisted, ui [Hidden];
+    /// SCIM 2.0: returns a user.
+    scim_show(id): GET "/v1/scim/Users/{id}" -> _,
+        "user show" [No, No, No], Standard + Unlisted, ui [Hidden];
+    /// SCIM 2.0: replaces a user's attributes.
+    scim_replace(id): PUT "/v1/scim/Users/{id}" body(JsonObject) -> _,
+        "user set" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
+    /// SCIM 2.0: changes a user's attributes. A deactivated user is logged out at once.
+    scim_patch(id): PATCH "/v1/scim/Users/{id}" body(JsonObject) -> _,
+        "user set" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
+    /// SCIM 2.0: removes a user.
+    scim_remove(id): DELETE "/v1/scim/Users/{id}" -> _,
+        "user remove" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
+    /// SCIM 2.0: describes the supported features.
+    scim_config(): GET "/v1/scim/ServiceProviderConfig" -> _,
+        "user list" [No, No, No], Standard + Unlisted, ui [Hidden];
+    /// Exports the audit log with its hash chain, oldest first.
+    ///
+    /// `hash` is the SHA-256 of `previous`, `cursor`, `at_ms`, `by`, `token`, `what`, `refused` and `details_hash`.
+    /// `details_hash` is that of `salt`, `on`, `error` and `reason`. Each field is hashed as a netstring, such as
+    /// `5:admin,`; a number is decimal, a boolean `true` or `false`, and `null` is empty. An erasure redacts the details
+    /// and deletes the salt, so that the chain still verifies and the details cannot be guessed.
+    audit_export(): GET "/v1/audit/export" query(AuditExportQuery) -> [AuditRecord],
+        "audit export" [No, No, No], Standard, errors [400], ui [Hidden];
     /// Lists audit log entries, newest first.
     ///
     /// Any write may give a reason of one line and up to 256 bytes, percent-encoded in the `Strowger-Reason` header.
@@ -194,4 +227,25 @@ pub struct AuditFinding {
     pub entities: Vec<String>,
     /// Suggested fix.
     pub next: String,
+}
+
+/// A page of SCIM users.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase")]
+pub struct ScimQuery {
+    /// Such as `userName eq "amy@example.com"`.
+    pub filter: Option<String>,
+    /// The first result, from 1.
+    pub start_index: Option<i64>,
+    /// Page size, at most 1,000.
+    pub count: Option<i64>,
+}
+
+/// A page of the audit log's export.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct AuditExportQuery {
+    /// Only entries after this cursor.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
 }

@@ -1,7 +1,6 @@
 //! Call parking, conference rooms, voicemail counts and recording.
 
 use strowger_api::{Action, ops};
-use strowger_model::call::stage::Stage;
 use strowger_model::time::TimeMs;
 
 use super::Manager;
@@ -46,9 +45,9 @@ impl Manager {
     pub(super) fn conference_parties(&self, request: &Request, response: &mut Response) -> Outcome {
         let name = request.get("Conference").ok_or("No Conference name provided.")?;
         let (now, calls) = (self.session.authorize(ops::call_list::OPERATION)?.now(), self.session.calls());
-        let rooms = Vec::from_iter(calls.iter().filter_map(|call| match &call.row.stage {
-            Stage::Conference(conference) => Some((call, conference, conference.room.as_deref()?)),
-            _ => None,
+        let rooms = Vec::from_iter(calls.iter().filter_map(|call| {
+            let conference = call.row.conference()?;
+            Some((call, conference, conference.room.as_deref()?))
         }));
         let missing = if rooms.is_empty() { "No active conferences." } else { "No Conference by that name found." };
         let (call, conference, _) = rooms.into_iter().find(|(.., room)| *room == name).ok_or(missing)?;
@@ -105,7 +104,7 @@ fn parkee(call: &Call) -> Option<Channel<'_>> {
 }
 
 fn put_parked(message: &mut Message<'_>, call: &Call, now: TimeMs) {
-    let (Stage::Parked(parked), transfer) = (&call.row.stage, call.row.transfers.last()) else { return };
+    let (Some(parked), transfer) = (call.row.parked(), call.row.transfers.last()) else { return };
     message
         .channel("Parkee", parkee(call))
         .put("ParkerDialString", transfer.map(|last| format!("PJSIP/{}", last.by)).unwrap_or_default())
@@ -121,8 +120,8 @@ pub(super) fn parking_events(update: &Update, events: &mut Events) {
         match (was_parked, after.row.parked_slot().is_some() && !after.is_over) {
             (None, true) => put_parked(&mut events.add(Class::Call, "ParkedCall"), after, update.at),
             (Some(call), false) => {
-                let name = match &call.row.stage {
-                    Stage::Parked(parked) if update.at >= parked.until => "ParkedCallTimeOut",
+                let name = match call.row.parked() {
+                    Some(parked) if update.at >= parked.until => "ParkedCallTimeOut",
                     _ if parkee(after).is_none() => "ParkedCallGiveUp",
                     _ => "UnParkedCall",
                 };

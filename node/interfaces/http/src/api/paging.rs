@@ -31,6 +31,7 @@ const STORED: &[(&Operation, &str, &str, Cursor)] = &[
     (ops::agent_history::OPERATION, "before", "", Field("cursor")),
     (ops::appointment_list::OPERATION, "after", "limit", Field("next")),
     (ops::audit::OPERATION, "before", "last", LastItem(&["cursor"])),
+    (ops::audit_export::OPERATION, "after", "limit", LastItem(&["cursor"])),
     (ops::campaign_preview::OPERATION, "after", "limit", Field("next")),
     (ops::case_list::OPERATION, "after", "limit", Field("next")),
     (ops::cdr_list::OPERATION, "after", "limit", LastItem(&["cursor"])),
@@ -93,7 +94,7 @@ impl Paging {
             _ if path.starts_with(ops::cdr_list::OPERATION.path) && has("last") => {
                 Self { cursor: "before", size: "last", ..paging }
             }
-            _ if path == ops::faq_list::OPERATION.path && has("q") || has("fuzzy") => {
+            _ if path == ops::faq_list::OPERATION.path && has("q") || has("loose") => {
                 Self { cursor: "", next: Position, ..paging }
             }
             _ => paging,

@@ -139,8 +139,8 @@ mod tests {
         }
         let error = parse_body::<CustomerProfile>(br#"{"numbers": "030"}"#).expect_err("not an array");
         assert_eq!(summary(error), "body.numbers: `numbers` must be an array");
-        let query = Query::<CustomerQuery>::try_from_uri(&"/?fuzzy=1".parse().expect("a URI"));
+        let query = Query::<CustomerQuery>::try_from_uri(&"/?loose=1".parse().expect("a URI"));
         let error = rejection(&query.expect_err("not a boolean").body_text());
-        assert_eq!(summary(error), "query.fuzzy: `fuzzy` must be true or false");
+        assert_eq!(summary(error), "query.loose: `loose` must be true or false");
     }
 }

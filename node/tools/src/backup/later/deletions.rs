@@ -142,6 +142,7 @@ mod tests {
                 target: target.to_owned(),
                 refused: refused.map(str::to_owned),
                 reason: None,
+                link: None,
             };
             deletions.visit_audit(5, &mint(index, 0).to_be_bytes(), &encode_row(&row));
         }

@@ -89,7 +89,8 @@ impl Client {
     }
 
     pub fn response(&mut self) -> Message {
-        self.wait_for("a response", |message| !message.contains_key("event"))
+        // Asterisk ends some responses with a second blank line.
+        self.wait_for("a response", |message| !message.is_empty() && !message.contains_key("event"))
     }
 
     pub fn ok(&mut self, action: &str) -> Message {

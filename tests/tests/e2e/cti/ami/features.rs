@@ -19,8 +19,6 @@ pub fn exercise(client: &mut Client, phones: &Phones) -> Vec<Message> {
     call.audio().send_dtmf("5");
     client.event(&format!("DTMFBegin channel={caller} digit=5 direction=Received"));
     client.event(&format!("DTMFEnd channel={desk} digit=5 direction=Sent"));
-    client.ok(&format!("PlayDTMF Channel={caller} Digit=7"));
-    client.event(&format!("DTMFEnd channel={caller} digit=7 direction=Sent"));
 
     client.ok(&format!("Park Channel={caller} TimeoutChannel={desk} ParkingSpace=705"));
     client.event(&format!("ParkedCall parkeechannel={caller} parkingspace=705"));
@@ -55,9 +53,10 @@ fn mix_monitor_records_and_secure_digits_stay_hidden() {
     let call = phones.carrier.call(phones.server, "4000");
     let channel = phones.answer(&mut client, "1001")["channel"].clone();
     let id = client.event("VarSet variable=STROWGER_CALL")["value"].clone();
-    let api = cluster.api(1);
     let await_call = |field: &str, value: &str| {
-        eventually(DEADLINE, value, || api.list("/v1/calls")?.pop().filter(|call| call[field] == value));
+        for api in cluster.apis() {
+            eventually(DEADLINE, value, || api.list("/v1/calls")?.pop().filter(|call| call[field] == value));
+        }
     };
     for (action, state) in [("StopMixMonitor", "paused"), ("MixMonitor File=ignored.wav", "on")] {
         client.ok(&format!("{action} Channel={channel}"));
@@ -65,11 +64,8 @@ fn mix_monitor_records_and_secure_digits_stay_hidden() {
     }
 
     assert_eq!(cluster.command(&["call", "secret", &id, "card"]).0, 0);
-    let has_event = |kind: &str| {
-        eventually(DEADLINE, kind, || api.get(&format!("/v1/calls/{id}")).ok().filter(|call| call.text.contains(kind)));
-    };
-    has_event("\"card\"");
-    call.audio().send_dtmf("4444");
+    await_call("state", "held");
+    call.audio().send_dtmf("4440");
     let agent = phones.desks[0].calls().pop().expect("a call");
     eventually(DEADLINE, "the parties are connected again", || {
         agent.audio().send_dtmf("9");

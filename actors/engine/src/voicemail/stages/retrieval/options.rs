@@ -76,6 +76,7 @@ impl Engine {
                 });
                 let fields = [("call", Value::from(id.to_string()))];
                 self.event("mailbox.pin_changed", &retrieval.mailbox, fields);
+                self.audit_without_token(format!("mailbox {}", retrieval.mailbox), "mailbox pin", id.to_string(), None);
                 self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::PinChanged]);
             }
             // Prompt again rather than return to the menu: the caller may still be entering the PIN, and the menu would

@@ -329,7 +329,7 @@ fn add_portal_user(world: &mut World, name: &str) {
         is_client_admin: false,
         extension: Some("1002".into()),
     };
-    let new = Box::new(NewUser { access, agent_number: None });
+    let new = Box::new(NewUser { access, agent_number: None, directory: None });
     assert_eq!(world.propose(Command::UserAdd(new)), Reply::Done);
 }
 

@@ -35,7 +35,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("CaseActionState", JobState::ALL.map(JobState::as_str).join(" ") + " done skipped", "CaseActionRun"),
         ("CaseState", CaseState::ALL.map(CaseState::as_str).join(" "), "Case CaseWish Case*Event"),
         ("CaseStateFilter", "open waiting closed all".into(), "/v1/cases"),
-        ("CdrDirection", CdrDirection::ALL.map(CdrDirection::as_str).join(" "), "Cdr.direction"),
+        ("CdrDirection", CdrDirection::ALL.map(CdrDirection::as_str).join(" "), "Cdr.direction CallRingingEvent.direction CallAnsweredEvent.direction CallEndedEvent.direction"),
         ("ConversationState", "deferred waiting assigned offered active pending snoozed closed".into(),
             "Conversation ConversationBulkResult InteractionParkedEvent"),
         ("ConversationStateFilter", "deferred waiting assigned offered active pending snoozed closed open unparked spam all".into(),

@@ -3,15 +3,16 @@
 use axum::Json;
 use axum::extract::Query;
 use strowger_api as api;
-use strowger_api::ops::AuditQuery;
+use strowger_api::ops::{AuditExportQuery, AuditQuery};
 use strowger_model::encoding::decode_row;
 use strowger_model::ports::Table;
 use strowger_model::security::access::AuditRow;
+use strowger_platform::operator_error::code;
 use strowger_service::crm::customers::{page_limit, read_blocking};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::reverse_scan::newest_first;
-use strowger_service::security::principal::AUDIT_FAILURE;
+use strowger_service::security::principal::{AUDIT_FAILURE, Principal};
 
 use crate::api::call::cdrs::{parse_page_cursor, parse_time};
 
@@ -35,6 +36,41 @@ pub async fn list(
             .collect()
     });
     list.await.map(Json)
+}
+
+pub async fn export(
+    Unscoped(context): Unscoped,
+    Query(query): Query<AuditExportQuery>,
+) -> Result<Json<Vec<api::AuditRecord>>, ApiError> {
+    let after = parse_page_cursor(query.after.as_deref())?.map(u64::to_be_bytes);
+    // Masked entries would not verify, and the masked digits could be guessed from their hashes.
+    let mask = Principal::current()?.mask.clone();
+    if !mask.shows_numbers() || mask.redacts_content() {
+        return Err(ApiError::new(code::FORBIDDEN, "the audit log's export cannot be masked", "use an admin's login"));
+    }
+    let page = read_blocking(&context, move |rows| {
+        let page = rows.scan(Table::Audit, &[], after.as_ref().map(<[u8; 8]>::as_slice), page_limit(query.limit));
+        let records = page.iter().filter_map(|(key, value)| {
+            let row: AuditRow = decode_row(value)?;
+            Some(api::AuditRecord {
+                hash: row.hash(u64::from_be_bytes(*key.first_chunk()?)),
+                cursor: hex::encode(key),
+                at_ms: row.at.0,
+                by: row.by,
+                token: row.token.map(|token| token.to_string()),
+                what: row.operation,
+                on: row.target,
+                refused: row.refused.is_some(),
+                error: row.refused,
+                reason: row.reason,
+                salt: row.link.as_ref().and_then(|link| link.salt.clone()),
+                details_hash: row.link.as_ref().map(|link| link.details_hash.clone()),
+                previous: row.link.map(|link| link.previous),
+            })
+        });
+        records.collect()
+    });
+    page.await.map(Json)
 }
 
 fn entry_view(key: &[u8], row: AuditRow) -> api::AuditEntry {

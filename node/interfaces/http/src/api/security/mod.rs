@@ -6,6 +6,7 @@ pub mod bans;
 pub mod certificate;
 pub mod failed_logins;
 pub mod login;
+mod scim;
 pub mod spending;
 pub mod tokens;
 
@@ -40,6 +41,14 @@ routes! {
     token_list => tokens::list,
     token_revoke => tokens::revoke,
     token_renew_admin => tokens::renew_admin,
+    scim_list => scim::list,
+    scim_create => scim::create,
+    scim_show => scim::show,
+    scim_replace => scim::replace,
+    scim_patch => scim::patch,
+    scim_remove => scim::remove,
+    scim_config => scim::config,
+    audit_export => audit::export,
     audit => audit::list,
     audit_findings => audit_findings::list,
     login => login::with_password,

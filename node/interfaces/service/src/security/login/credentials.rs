@@ -8,6 +8,8 @@ use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use qrcodegen::{QrCode, QrCodeEcc};
 use strowger_api as api;
+use strowger_model::limits::TOKEN_NAME_BYTES;
+use strowger_model::security::access::ADMIN;
 use strowger_model::security::user::{Credential, PinHash};
 use strowger_model::time::TimeMs;
 use strowger_platform::operator_error::{OperatorError, code};
@@ -30,6 +32,25 @@ const TOTP_KEY_BYTES: usize = 20;
 /// The stored form of a login name.
 pub fn normalise_name(name: &str) -> String {
     nfkc(name.trim()).to_lowercase()
+}
+
+/// Checks a normalised login name.
+pub fn check_name(name: &str) -> Result<(), OperatorError> {
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-@+".contains(c));
+    if !is_plain || !name.starts_with(char::is_alphanumeric) || name.len() > TOKEN_NAME_BYTES {
+        let next = format!(
+            "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
+        );
+        return Err(OperatorError::new(code::BAD_REQUEST, format!("invalid user name \"{name:.80}\""), next));
+    }
+    if name == ADMIN {
+        return Err(OperatorError::new(
+            code::BAD_REQUEST,
+            "the name admin is reserved for the admin token",
+            "use the person's name",
+        ));
+    }
+    Ok(())
 }
 
 /// Input methods produce different code points for the same text, such as full-width digits.

@@ -21,6 +21,7 @@ pub(super) struct Identity {
     pub subject: String,
     /// Time from authentication to token issue, by the provider's clock; `None` without `auth_time`.
     pub auth_age_s: Option<f64>,
+    pub claims: Value,
 }
 
 /// Returns the identity in a valid token, or the name of the part that is invalid.
@@ -44,6 +45,7 @@ pub(super) fn validate(token: &str, jwks: &Value, expected: &ExpectedClaims<'_>)
         None => Ok(Identity {
             subject: subject.to_owned(),
             auth_age_s: claims["auth_time"].as_f64().map(|at| claims["iat"].as_f64().unwrap_or(now) - at),
+            claims,
         }),
     }
 }

@@ -1,6 +1,7 @@
 //! User login: verifies passwords, TOTP codes and invitations, and commits the session.
 
 pub mod credentials;
+mod directory;
 mod id_token;
 mod jws;
 pub mod oidc;

@@ -1,7 +1,7 @@
 //! Single sign-on: the OpenID Connect authorisation code flow with PKCE (RFC 7636).
 //!
-//! The browser carries the pending login in a sealed cookie, so any node can finish it. Users are matched by
-//! issuer and subject, never by e-mail address, which a provider may change or reassign.
+//! The browser carries the pending login in a sealed cookie, so any node can finish it. Linked users are matched
+//! by issuer and subject, never by e-mail address, which a provider may change or reassign.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,8 +22,8 @@ use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::secrets::generate_token_secret;
 use tokio::sync::Semaphore;
 
-use super::id_token::{self, ExpectedClaims};
-use super::{acquire_permit, blocking, invited_user, start_session};
+use super::id_token::{self, ExpectedClaims, Identity};
+use super::{acquire_permit, blocking, directory, invited_user, start_session};
 use crate::NodeContext;
 use crate::commit::internal_error;
 use crate::error::ApiError;
@@ -51,6 +51,9 @@ pub struct PendingSsoLogin {
     pub next: String,
     /// The invitation whose user is linked to the identity.
     pub invitation: Option<String>,
+    /// The user name and groups are requested too.
+    #[serde(default)]
+    wants_profile: bool,
     state: String,
     nonce: String,
     verifier: String,
@@ -100,6 +103,7 @@ pub async fn begin(
     let pending = PendingSsoLogin {
         origin,
         next,
+        wants_profile: invitation.is_none() && directory::is_in_use(context),
         invitation,
         state: generate_token_secret(),
         nonce: generate_token_secret(),
@@ -119,22 +123,14 @@ pub async fn finish(
     source: IpAddr,
 ) -> Result<String, ApiError> {
     let (login, now) = (pending.clone(), context.now());
-    let (identity, auth_age_s) = with_provider(context, move |provider| provider.redeem(&login, &grant, now)).await?;
-    let identity = Some(identity);
+    let (credential, identity) = with_provider(context, move |provider| provider.redeem(&login, &grant, now)).await?;
     if let Some(invitation) = &pending.invitation {
-        pending.require_reauthentication(auth_age_s, context.now())?;
+        pending.require_reauthentication(identity.auth_age_s, context.now())?;
         let user = invited_user(context, invitation)?;
-        return start_session(context, &user, source, None, identity).await;
+        return start_session(context, &user, source, None, Some(credential)).await;
     }
-    let user = context.state.read().users.values().find(|user| user.credential == identity).cloned();
-    let user = user.ok_or_else(|| {
-        OperatorError::new(
-            code::SSO_UNLINKED,
-            "no user has this single sign-on identity",
-            "open your invitation link first",
-        )
-    })?;
-    start_session(context, &user, source, None, None).await
+    let user = directory::resolve(context, &credential, &identity.claims).await?;
+    start_session(context, &user, source, None, user.credential.is_none().then_some(credential)).await
 }
 
 async fn with_provider<T: Send + 'static>(
@@ -168,6 +164,9 @@ struct Metadata {
     authorization_endpoint: String,
     token_endpoint: String,
     jwks_uri: String,
+    userinfo_endpoint: Option<String>,
+    #[serde(default)]
+    scopes_supported: Vec<String>,
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
 }
 
@@ -178,7 +177,10 @@ impl Provider {
     }
 
     fn authorisation_url(&self, pending: &PendingSsoLogin) -> Result<String, String> {
-        let endpoint = self.discover()?.authorization_endpoint;
+        let Metadata { authorization_endpoint: endpoint, scopes_supported, .. } = self.discover()?;
+        // Entra ID rejects a scope that it does not know.
+        let is_wanted = |scope: &&str| pending.wants_profile && scopes_supported.iter().any(|known| known == scope);
+        let scopes = ["openid"].into_iter().chain(["profile", "email", "groups"].into_iter().filter(is_wanted));
         let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, pending.verifier.as_bytes()));
         // On a shared computer, a colleague may still be logged in at the provider. `max_age` also makes
         // `auth_time` mandatory (Core §3.1.2.1).
@@ -189,7 +191,7 @@ impl Provider {
         };
         let query = form_urlencoded::Serializer::new(String::new())
             .append_pair("response_type", "code")
-            .append_pair("scope", "openid")
+            .append_pair("scope", &Vec::from_iter(scopes).join(" "))
             .append_pair("client_id", &self.config.client_id)
             .append_pair("redirect_uri", &pending.redirect_uri())
             .append_pair("state", &pending.state)
@@ -202,8 +204,7 @@ impl Provider {
         Ok(format!("{endpoint}{separator}{query}"))
     }
 
-    /// Returns the identity, and the age of its authentication in seconds.
-    fn redeem(&self, pending: &PendingSsoLogin, grant: &str, now: TimeMs) -> Result<(Credential, Option<f64>), String> {
+    fn redeem(&self, pending: &PendingSsoLogin, grant: &str, now: TimeMs) -> Result<(Credential, Identity), String> {
         let (metadata, redirect_uri) = (self.discover()?, pending.redirect_uri());
         let client_id = self.config.client_id.as_str();
         let mut form = vec![
@@ -227,13 +228,29 @@ impl Provider {
         }
         let tokens: Value = parse(&metadata.token_endpoint, request.send_form(form))?;
         let token = tokens["id_token"].as_str().ok_or("the token response has no ID token")?;
-        let jwks: Value = self.fetch(&metadata.jwks_uri)?;
+        let jwks: Value = self.fetch(&metadata.jwks_uri, None)?;
         let expected =
             ExpectedClaims { issuer: &metadata.issuer, client_id, nonce: &pending.nonce, now_s: now.0 / 1_000 };
-        let identity = id_token::validate(token, &jwks, &expected)
+        let mut identity = id_token::validate(token, &jwks, &expected)
             .map_err(|part| format!("the ID token has an invalid {part}"))?;
-        let credential = Credential::Oidc { issuer: metadata.issuer, subject: identity.subject };
-        Ok((credential, identity.auth_age_s))
+        // Okta and others leave the groups out of an ID token that comes with an access token.
+        let has_groups = ["groups", "roles"].iter().any(|claim| !identity.claims[claim].is_null());
+        if let Some((url, access_token)) = metadata.userinfo_endpoint.zip(tokens["access_token"].as_str())
+            && pending.wants_profile
+            && !(has_groups && identity.claims["preferred_username"].is_string())
+        {
+            let profile: serde_json::Map<String, Value> = self.fetch(&url, Some(access_token))?;
+            // Core §5.3.2.
+            if profile.get("sub") != identity.claims.get("sub") {
+                return Err(format!("{url} describes another subject"));
+            }
+            for (name, value) in profile {
+                if identity.claims[&name].is_null() {
+                    identity.claims[&name] = value;
+                }
+            }
+        }
+        Ok((Credential::Oidc { issuer: metadata.issuer, subject: identity.subject.clone() }, identity))
     }
 
     fn discover(&self) -> Result<Metadata, String> {
@@ -242,20 +259,25 @@ impl Provider {
             return Ok(metadata);
         }
         let issuer = self.config.issuer.trim_end_matches('/');
-        let metadata: Metadata = self.fetch(&format!("{issuer}/.well-known/openid-configuration"))?;
+        let metadata: Metadata = self.fetch(&format!("{issuer}/.well-known/openid-configuration"), None)?;
         if metadata.issuer.trim_end_matches('/') != issuer {
             return Err(format!("the provider's issuer is {:.200}, not {issuer}", metadata.issuer));
         }
         let endpoints = [&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri];
-        if let Some(url) = endpoints.iter().find(|url| !Oidc::is_secure_url(url)) {
+        if let Some(url) =
+            endpoints.into_iter().chain(&metadata.userinfo_endpoint).find(|url| !Oidc::is_secure_url(url))
+        {
             return Err(format!("the provider's endpoint {url:.200} is not HTTPS"));
         }
         *self.metadata.lock() = Some((Instant::now(), metadata.clone()));
         Ok(metadata)
     }
 
-    fn fetch<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
-        let request = http_client::agent(&self.config.roots).get(url);
+    fn fetch<T: DeserializeOwned>(&self, url: &str, token: Option<&str>) -> Result<T, String> {
+        let mut request = http_client::agent(&self.config.roots).get(url);
+        if let Some(token) = token {
+            request = request.header("Authorization", format!("Bearer {token}"));
+        }
         parse(url, request.config().timeout_global(Some(REQUEST_TIMEOUT)).build().call())
     }
 }

@@ -12,8 +12,7 @@ use strowger_api as api;
 use strowger_api::ops::UserPrecondition;
 use strowger_model::command::Command;
 use strowger_model::ids::TenantId;
-use strowger_model::limits::TOKEN_NAME_BYTES;
-use strowger_model::security::access::{ADMIN, Role, TEAM_LEAD, TokenSpec};
+use strowger_model::security::access::{Role, TEAM_LEAD, TokenSpec};
 use strowger_model::security::user::{Credential, INVITATION_MS, NewUser, UserChange, UserRow};
 use strowger_model::time::TimeMs;
 use strowger_platform::config::oidc::is_loopback_host;
@@ -52,6 +51,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         Some(Credential::Password(_)) => "password",
         Some(Credential::Oidc { .. }) => "sso",
         None if user.invitation.is_some_and(|(_, expiry)| now < expiry) => "invited",
+        None if user.directory.is_some() => "sso",
         None => "expired",
     };
     let pin = if user.is_pin_locked(now) { "locked" } else { "set" };
@@ -167,16 +167,7 @@ fn describe(access: &TokenSpec) -> String {
 
 fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
     let name = credentials::normalise_name(&request.name);
-    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-@+".contains(c));
-    if !is_plain || !name.starts_with(char::is_alphanumeric) || name.len() > TOKEN_NAME_BYTES {
-        let next = format!(
-            "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
-        );
-        return Err(ApiError::bad_request(format!("invalid user name \"{name:.80}\""), &next));
-    }
-    if name == ADMIN {
-        return Err(ApiError::bad_request("the name admin is reserved for the admin token", "use the person's name"));
-    }
+    credentials::check_name(&name)?;
     let is_agent = request.role == Role::Agent.as_str();
     if let Some(number) = &request.agent_number {
         let is_number =
@@ -197,7 +188,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         ..api::TokenRequest::default()
     };
     let access = tokens::token_spec(access, tenant, secret, "see docs/operations/users.md")?;
-    Ok(NewUser { access, agent_number: request.agent_number })
+    Ok(NewUser { access, agent_number: request.agent_number, directory: None })
 }
 
 pub async fn reset(
