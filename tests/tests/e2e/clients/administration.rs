@@ -147,6 +147,9 @@ fn every_template_applies_and_passes_its_flow_tests() {
         "appliance-repair",
         "insurance-claim",
         "utility-outage",
+        "bank",
+        "tv-shopping",
+        "city-hotline",
     ] {
         cli.ok(&format!("site new {template}.toml --template {template} --queue 客服"));
         cli.ok(&format!("site apply {template}.toml --yes"));

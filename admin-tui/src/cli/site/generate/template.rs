@@ -30,6 +30,12 @@ pub enum Template {
     InsuranceClaim,
     /// Utility outage reports with a status announcement, and welfare and restoration calls
     UtilityOutage,
+    /// Retail bank: lost cards ahead of other callers, account number, dispute form
+    Bank,
+    /// TV shopping: item number, order form, and callbacks for the peak after a broadcast
+    TvShopping,
+    /// City hotline: reports to departments, and voicemail outside office hours
+    CityHotline,
 }
 
 impl Template {
@@ -45,6 +51,9 @@ impl Template {
             Self::ApplianceRepair => include_str!("templates/appliance-repair.toml"),
             Self::InsuranceClaim => include_str!("templates/insurance-claim.toml"),
             Self::UtilityOutage => include_str!("templates/utility-outage.toml"),
+            Self::Bank => include_str!("templates/bank.toml"),
+            Self::TvShopping => include_str!("templates/tv-shopping.toml"),
+            Self::CityHotline => include_str!("templates/city-hotline.toml"),
         };
         format!("{fragment}\n{}", include_str!("templates/common.toml")).replace("$queue", &plan.queue)
     }
