@@ -18,7 +18,7 @@ use crate::limits;
 use crate::probe::{Probes, Target};
 
 /// An open desktop is reported every 5 s; two reports may be lost.
-const DESKTOP_TIMEOUT: Duration = Duration::from_secs(16);
+pub(crate) const DESKTOP_TIMEOUT: Duration = Duration::from_secs(16);
 /// The minimum time between an agent's campaign calls, in case they fail immediately.
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay after a request that started no call, for example because the trunks were full.

@@ -1,6 +1,6 @@
 //! The environment of agent, queue and trunk actors: the replicated state, and the port for their side effects.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +96,7 @@ pub struct ActorContext {
     pub windows: Windows,
     /// Notified when a caller's wait exceeds its target in any queue.
     pub threshold_exceeded: Notify,
-    without_desktop: Mutex<BTreeSet<TenantKey<AgentId>>>,
+    without_desktop: Mutex<BTreeMap<TenantKey<AgentId>, Instant>>,
     started: Instant,
 }
 
@@ -136,7 +136,13 @@ impl ActorContext {
 
     /// False if the agent's actor has found that no desktop is open.
     pub fn may_have_desktop(&self, agent: &TenantKey<AgentId>) -> bool {
-        !self.without_desktop.lock().contains(agent)
+        !self.without_desktop.lock().contains_key(agent)
+    }
+
+    /// True if supervisors should see that the agent has no desktop. A reload or a short outage does not count.
+    pub fn lacks_desktop(&self, agent: &TenantKey<AgentId>) -> bool {
+        let grace = Duration::from_secs(30).saturating_sub(crate::agent::DESKTOP_TIMEOUT);
+        self.without_desktop.lock().get(agent).is_some_and(|since| since.elapsed() >= grace)
     }
 
     /// True if the actor belongs on this node.
@@ -173,7 +179,9 @@ impl ActorContext {
             Update::Window(queue, window) => self.windows.accept(queue, window),
             Update::ThresholdExceeded => self.threshold_exceeded.notify_one(),
             Update::Desktop(agent, true) => drop(self.without_desktop.lock().remove(&agent)),
-            Update::Desktop(agent, false) => drop(self.without_desktop.lock().insert(agent)),
+            Update::Desktop(agent, false) => {
+                self.without_desktop.lock().entry(agent).or_insert_with(Instant::now);
+            }
         }
     }
 

@@ -7,13 +7,16 @@
 use std::fmt;
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::server::ParsedCertificate;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
@@ -21,6 +24,20 @@ use ureq::unversioned::transport::{
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
+
+/// Presented on every connection of this process.
+static CLIENT_CERTIFICATE: OnceLock<Arc<CertifiedKey>> = OnceLock::new();
+
+/// Loads a certificate chain and its key from one PEM file.
+pub fn use_client_certificate(file: &Path) -> Result<(), Failure> {
+    let chain = crate::endpoint::read_roots(file)?;
+    let key =
+        PrivateKeyDer::from_pem_file(file).map_err(|_| Failure::secret(file, "no private key found; append it"))?;
+    let key = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
+    let key = key.map_err(|error| Failure::secret(file, error))?;
+    CLIENT_CERTIFICATE.get_or_init(|| Arc::new(key));
+    Ok(())
+}
 
 /// Builds a TLS configuration that trusts only node certificates signed by one of the cluster's CAs in `roots`.
 pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, rustls::Error> {
@@ -35,6 +52,9 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
         .dangerous()
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
+    if let Some(key) = CLIENT_CERTIFICATE.get() {
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(Arc::clone(key)));
+    }
     config.enable_sni = false;
     Ok(Arc::new(config))
 }

@@ -79,6 +79,10 @@ impl NodeFacade for TelephonyFacade {
         strowger_engine::explain_task
     }
 
+    fn preview_site(&self) -> strowger_state::site_preview::PreviewSite {
+        strowger_rehearsal::preview_site
+    }
+
     fn serves_sip(&self) -> bool {
         self.0.is_serving()
     }
@@ -425,6 +429,9 @@ impl Node {
             receiver.handle_peer_message(body) || presence::receive(&service, body)
         }));
         peers.set_analytics(Arc::clone(&context.analytics));
+        if let Some(access) = config.admin.clone() {
+            context.admin_access.get_or_init(|| access);
+        }
         if let Some(oidc) = config.oidc.clone() {
             context.logins.provider.get_or_init(|| strowger_service::security::login::oidc::Provider::new(oidc));
         }
@@ -629,6 +636,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let (address, data) = (config.listen.address, config.data.clone());
     context.spawn_job("provisioning", move |context| provisioning::serve(context, address));
     start_reporting_feed(context, config);
+    context.spawn_job("shifts", strowger_background::shifts::run);
     context.spawn_job("summaries", strowger_background::summaries::run);
     context.spawn_job("transcription", strowger_background::transcription::run);
     if let Some(settings) = config.backup.clone() {

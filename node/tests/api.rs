@@ -21,6 +21,7 @@ mod markers;
 mod merging;
 mod pages;
 mod phones;
+mod preview;
 mod privacy;
 mod reconnect;
 mod recordings;
@@ -79,6 +80,10 @@ impl NodeFacade for StubNode {
 
     fn explain_task(&self) -> strowger_state::outbound::ExplainTask {
         strowger_engine::explain_task
+    }
+
+    fn preview_site(&self) -> strowger_state::site_preview::PreviewSite {
+        strowger_rehearsal::preview_site
     }
 
     fn serves_sip(&self) -> bool {

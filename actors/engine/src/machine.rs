@@ -565,13 +565,15 @@ impl Engine {
                 self.node_up(node, incarnation, address, (version, level, witness))
             }
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
-            Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Purge, None),
-            Command::SiteDelta(delta) => match delta.into_site_apply(&self.state.sites) {
-                Ok(site) => self.apply_site(rows, site, RemovalMode::Purge, None),
-                Err(rejection) => Reply::Refused(rejection),
+            Command::SiteApply(site) => self.apply_site(rows, (site, None), RemovalMode::Purge, None),
+            Command::SiteDelta(mut delta) => match (delta.preview.take(), delta.into_site_apply(&self.state.sites)) {
+                (preview, Ok(site)) => self.apply_site(rows, (site, preview), RemovalMode::Purge, None),
+                (_, Err(rejection)) => Reply::Refused(rejection),
             },
-            Command::SiteRevert(site) => self.apply_site(rows, site, RemovalMode::Retain, None),
-            Command::SiteRollback { site, version } => self.apply_site(rows, site, RemovalMode::Retain, Some(version)),
+            Command::SiteRevert(site) => self.apply_site(rows, (site, None), RemovalMode::Retain, None),
+            Command::SiteRollback { site, version } => {
+                self.apply_site(rows, (site, None), RemovalMode::Retain, Some(version))
+            }
             Command::AgentTemporaryAssignment { tenant, agent, queue, for_ms } => {
                 self.set_temporary_assignment(&(tenant, agent), queue, for_ms)
             }

@@ -25,6 +25,7 @@ mod lookup;
 mod nat;
 mod network;
 mod pbx;
+pub mod preview;
 mod privacy;
 mod prompt_pack;
 mod realm;
@@ -319,6 +320,9 @@ pub struct QueueSpec {
     /// Agents may browse its waiting conversations, and take one without an offer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub allow_picking: bool,
+    /// The person who is responsible for it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub owner: Option<String>,
     /// Consecutive missed offers before the agent is paused; 0 = never.
     #[default(3)]
     pub missed_max: u32,
@@ -471,6 +475,9 @@ pub struct AgentSpec {
     /// Requests auto-answer for queue calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
+    /// Is signed in and out at the times of the shift plan.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub follows_shifts: bool,
     /// Concurrent conversations by channel, where not the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub capacity: BTreeMap<Medium, u16>,

@@ -30,6 +30,7 @@ mod recording;
 mod row_keys;
 pub mod security;
 mod shared;
+pub mod site_preview;
 pub mod statistics;
 pub mod step;
 pub mod store;

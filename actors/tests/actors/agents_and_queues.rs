@@ -197,7 +197,10 @@ async fn desktop_presence_expires_without_heartbeats() {
         }
         sleep(seconds * SECOND).await;
         assert_eq!(fixture.host.context.may_have_desktop(&amy), expected);
+        assert!(!fixture.host.context.lacks_desktop(&amy));
     }
+    sleep(11 * SECOND).await;
+    assert!(fixture.host.context.lacks_desktop(&amy), "31 s after the last report");
 }
 
 #[tokio::test(start_paused = true)]

@@ -69,6 +69,9 @@ pub struct Args {
     /// Cluster CA certificate (PEM) for HTTPS; same search order as the token
     #[arg(long, global = true, help_heading = GLOBAL_HEADING, env = "STROWGER_CA_FILE", value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
+    /// Client certificate and its key, in one PEM file, for nodes that restrict administrators
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, env = "STROWGER_CLIENT_CERT", value_name = "FILE")]
+    pub client_cert: Option<PathBuf>,
     /// Output format
     #[arg(long, short, global = true, help_heading = GLOBAL_HEADING, value_enum, default_value = "table")]
     pub output: Output,

@@ -39,6 +39,8 @@ mod voicemail;
 pub use self::operations::error_page::plain_text;
 pub use self::recording::{create_recording_link, external_endpoint};
 pub use self::site::edit::{edit_request, objects_request, setting_text};
+pub use self::site::preview::rate_change;
+pub(crate) use self::site::retry_while_pending;
 
 use std::cell::OnceCell;
 use std::ffi::OsString;
@@ -104,6 +106,9 @@ fn parse(argv: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
 fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, Failure> {
     if args.api.is_empty() {
         args.api = credentials::default_nodes();
+    }
+    if let Some(file) = &args.client_cert {
+        crate::tls::use_client_certificate(file)?;
     }
     let (api, output) = (args.api, args.output);
     let timeout = timeout_for(&args.verb.0);

@@ -33,13 +33,15 @@ pub enum Purpose {
     Operation(Box<super::resource::invocation::Invocation>),
 }
 
-/// What a form asks before it loses data.
+/// What a form asks before it loses data or reroutes callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     /// Close it, and lose the input?
     Discard,
     /// Submit it, and remove the cleared values?
     Remove,
+    /// Submit it, with the effect in [`Form::preview`]?
+    Effect,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -55,6 +57,8 @@ pub struct Form {
     /// True while a submission is in progress.
     pub is_saving: bool,
     pub question: Option<Question>,
+    /// The predicted effect of saving it, while the user is asked and once they have agreed.
+    pub preview: Option<strowger_api::SitePreview>,
     /// The rows' texts when the form opened.
     initial: Vec<String>,
 }
@@ -71,6 +75,7 @@ impl Form {
             error: None,
             is_saving: false,
             question: None,
+            preview: None,
             initial: Vec::new(),
         };
         (0..form.fields.len()).rev().for_each(|index| form.commit_addition(index));

@@ -577,13 +577,14 @@ fn doctor_reports_failed_checks() {
         ("GET /v1/figures", 200, "[]"),
         ("GET /v1/overview", 200, overview),
         ("GET /v1/trunks", 200, "[]"),
+        ("GET /v1/queues", 200, "[]"),
         ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = healthy.run(&["doctor", "--output", "json"]);
     assert_eq!(exit_code(&output), 0, "{}{}", stdout(&output), stderr(&output));
     let checks: serde_json::Value = serde_json::from_str(&stdout(&output)).expect("JSON");
-    assert_eq!(checks.as_array().map(Vec::len), Some(22));
+    assert_eq!(checks.as_array().map(Vec::len), Some(23));
     let stats = r#"[{"tenant":"t","name":"main","queue":"main","offered":3,"answered":1,"abandoned":1,
         "overflowed":0,"callback_taken":0,"node_lost":0,"waiting":0,"answered_wait_ms":0,
         "talk_ms":0}]"#;
@@ -593,13 +594,14 @@ fn doctor_reports_failed_checks() {
         ("GET /v1/figures", 200, stats),
         ("GET /v1/overview", 200, overview),
         ("GET /v1/trunks", 200, "[]"),
+        ("GET /v1/queues", 200, "[]"),
         ("GET /v1/calls", 200, "[]"),
         ("GET /v1/extensions", 200, "[]"),
     ]);
     let output = unhealthy.run(&["doctor"]);
     assert_eq!(exit_code(&output), 1);
     assert!(stdout(&output).contains("t main: offered 3, sum 2"), "{}", stdout(&output));
-    assert!(stderr(&output).starts_with("SW0908 1 of 22 checks failed"), "{}", stderr(&output));
+    assert!(stderr(&output).starts_with("SW0908 1 of 23 checks failed"), "{}", stderr(&output));
 }
 
 #[test]

@@ -9,6 +9,7 @@ pub mod jobs;
 pub mod notifications;
 pub mod outbound;
 pub mod reporting;
+pub mod shifts;
 pub mod summaries;
 pub mod transcription;
 

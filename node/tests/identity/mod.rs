@@ -5,7 +5,7 @@ use strowger_api::AuditRecord;
 
 use super::{Bench, text_at};
 
-const USERS: &str = "/v1/scim/Users";
+const USERS: &str = "/scim/v2/Users";
 
 fn patch(operations: &Value) -> Value {
     json!({"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": operations})
@@ -29,7 +29,11 @@ async fn scim_accepts_the_dialects_of_entra_id_and_okta() {
     let new = json!({
         "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "externalId": "0a21", "userName": "A1@example.com",
         "active": true, "name": {"givenName": "Amy"}, "emails": [{"primary": true, "value": "amy@example.com"}], "roles": [],
+        "password": "placeholder", "groups": [], "meta": {"resourceType": "User"},
     });
+    assert_eq!(text_at(&bench.get("/scim/v2/Schemas").await, "/Resources/0/attributes/0/name"), "userName");
+    let probe = json!({"userName": "Test_User_1f0e9c52-77aa-4b0c-9d11-5c2e8e3a6b40"});
+    assert_eq!(expect(&bench, "POST", USERS, Some(&probe), 201).await["userName"], probe["userName"]);
     let created = expect(&bench, "POST", USERS, Some(&new), 201).await;
     assert_eq!(expect(&bench, "POST", USERS, Some(&new), 409).await["scimType"], "uniqueness");
     let path = format!("{USERS}/{}", text_at(&created, "/id"));

@@ -84,3 +84,25 @@ async fn import_with_merged_id_warns_and_resolves() {
     assert_eq!(text_at(&created, "/customer"), "B", "{text}");
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn consent_history_outlasts_other_versions_and_a_merge() {
+    let bench = super::bench().await;
+    let site = format!("{}[[field]]\nname = 'consent'\nkeep_history = true\n", super::SITE);
+    assert_eq!(bench.request("POST", "/v1/site", Some(&super::upload(&site, &[], false))).await.0, 200);
+    for version in 1..=60 {
+        let consent = if version < 3 { "yes" } else { "no" };
+        let profile = json!({"name": format!("Ann {version}"), "fields": {"consent": consent}});
+        assert_eq!(bench.request("PUT", "/v1/customers/ann", Some(&profile)).await.0, 200);
+    }
+    assert_eq!(bench.request("PUT", "/v1/customers/anne", Some(&json!({"name": "Anne"}))).await.0, 200);
+    let expired = async |id: &str| -> Value {
+        let history = bench.get(&format!("/v1/customers/{id}/history")).await;
+        let expired = history.as_array().expect("a list").iter().filter(|version| version["texts"]["name"].is_null());
+        expired.map(|version| json!([version["version"], version["texts"], version["by"], version["of"]])).collect()
+    };
+    let expected = |of: Value| json!([[3, {"consent": "no"}, "admin", of], [1, {"consent": "yes"}, "admin", of]]);
+    assert_eq!(expired("ann").await, expected(Value::Null));
+    assert_eq!(merge(&bench, "ann", json!({"into": "anne"})).await.0, 200);
+    assert_eq!(expired("anne").await, expected(json!("ann")));
+}

@@ -2,13 +2,20 @@
 
 use std::fmt::Write as _;
 use std::process::Stdio;
-use std::time::Instant;
+use std::time::{Instant, UNIX_EPOCH};
 
+use serde_json::{Value, json};
 use strowger_tests::bench::scale_factor;
+use strowger_tests::cluster::Cluster;
 use strowger_tests::rehearsal::{Rehearsal, estimate};
 
 /// Calls per hour from 08:00: 8,600 in all.
 const DAY: [u32; 8] = [800, 1_200, 1_300, 1_200, 1_000, 1_150, 1_100, 850];
+
+const HOUR_MS: u64 = 3_600_000;
+const IVR_AND_AGENTS: &str = "[[number]]\nnumber = '4000'\ntarget = 'menu:main'\n\
+    [[menu]]\nname = 'main'\nplay = 'hello.wav'\nkeys = {1 = 'queue:main'}\nfallback = 'hang_up'\n\
+    [[agent]]\nrange = 'b001-b200'\ncontact = 'sip:{id}@127.0.0.60'\nqueues = ['main']\nqualify_s = 0\n";
 
 /// Erlang A for 50 agents, 48 erlangs, 60 s of talk time and 120 s of patience, computed with pyworkforce 0.5.4.
 const ERLANG_A: [(&str, f64); 3] =
@@ -37,7 +44,45 @@ pub fn measure(text: &mut String) {
         let [value, margin] = estimate(&totals[name]);
         let _ = writeln!(text, "| `{name}` | {expected:.4} | {value:.4} ± {margin:.4} |");
     }
+    preview(text, scale);
     text.push('\n');
+}
+
+/// Loads a week of calls into a node, and times the preview of a change.
+fn preview(text: &mut String, scale: f64) {
+    let cluster = Cluster::single_with("basic.toml", |dir| {
+        let path = dir.join("basic.toml");
+        let site = std::fs::read_to_string(&path).expect("the fixture").replace("wrap_s = 2", "wrap_s = 30");
+        std::fs::write(path, site + IVR_AND_AGENTS).expect("writable");
+    });
+    let start_ms = (UNIX_EPOCH.elapsed().expect("after 1970").as_secs() - 6 * 86_400 - 9 * 3_600) * 1_000;
+    let hours =
+        (0..7).flat_map(|day| (0..).zip(DAY).map(move |(hour, calls)| (start_ms + (24 * day + hour) * HOUR_MS, calls)));
+    let mut number = 0;
+    for (hour_ms, calls) in hours {
+        let count = (f64::from(calls) * scale) as u64;
+        let calls = (0..count).map(|n| {
+            number += 1;
+            let (at, agent) = (hour_ms + n * HOUR_MS / count, format!("b{:03}", number % 200 + 1));
+            let ivr = json!({"script": {"Menu": "main"}, "party": "Caller", "from": at, "to": at, "keys": ["1"]});
+            let details = json!({"answers": {}, "data": {}, "was_missed": false, "ivr": ivr});
+            json!({
+                "number": number, "from": format!("+4930{}", 5_000_000 + number), "to": "4000", "at": at, "wait_ms": 5_000, "agent": agent,
+                "talk_ms": 210_000 + number * 7_919 % 600_000, "is_repeat": false, "transcript": [], "details": details,
+            })
+        });
+        let day = json!({"queue": "main", "calls": Vec::from_iter(calls), "staffing": [], "is_last": false});
+        let loaded = cluster.api(1).post("/v1/demo/history", &json!({"day": day, "audio": ""})).expect("a response");
+        assert_eq!(loaded.status, 200, "{}", loaded.text);
+    }
+    let started = Instant::now();
+    let (_, out, err) = cluster.command(&["site", "set", "queue.main.wrap_s=60", "--preview", "--output", "json"]);
+    let seconds = started.elapsed().as_secs_f64();
+    assert_eq!(serde_json::from_str::<Value>(&out).expect(&err)["preview"]["replayed"], number);
+    let _ = writeln!(
+        text,
+        "\n`--preview` replays a week of such days, {number} calls through an IVR menu, in {seconds:.1} s."
+    );
 }
 
 /// Returns the seconds taken.

@@ -28,6 +28,7 @@ pub fn address(n: u8) -> IpAddr {
 
 pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> AgentSpec {
     AgentSpec {
+        follows_shifts: false,
         name: None,
         extension: extension.map(Extension::from),
         contact: None,

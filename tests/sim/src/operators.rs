@@ -117,6 +117,10 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         25..=29 => {
             let calls: Vec<_> = state.calls.keys().copied().collect();
             let call = *world.rng.pick(&calls)?;
+            if state.has_level(4) && state.meta.index.is_multiple_of(2) {
+                let agents = state.agents.keys().rev().take(3).map(|(_, agent)| agent.clone()).collect();
+                return act(Action::RankAgents { call, agents });
+            }
             let weight = 5;
             act(Action::Prioritize { call, weight })
         }

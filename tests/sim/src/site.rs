@@ -170,6 +170,7 @@ fn base_site(plan: &Plan, version: u64) -> Site {
             _ => &["support", "all"],
         };
         let spec = AgentSpec {
+            follows_shifts: false,
             name: None,
             extension: None,
             contact: Some(agent_uri(n)),

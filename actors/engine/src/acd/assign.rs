@@ -4,10 +4,10 @@
 //! Invariant: after each command, no caller is still waiting while an eligible agent is ready. The exception is guests
 //! who have sent no media; see `silent_guests`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_model::acd::assignment::Precedence;
-use strowger_model::acd::dispatch::{AgentSearch, PoolCursor, PoolScan, RoutingRequest};
+use strowger_model::acd::dispatch::{AgentPool, AgentSearch, PoolCursor, PoolScan, RoutingRequest};
 use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, TenantKey};
@@ -196,6 +196,13 @@ impl Engine {
         }
     }
 
+    /// The eligible agent whom a routing application has scored highest for this call.
+    fn best_scored_agent(&self, pool: &AgentPool, call: CallId) -> Option<&AgentId> {
+        let ranked = &self.state.calls.queue_entry(call).filter(|entry| !entry.ranked_agents.is_empty())?.ranked_agents;
+        let eligible: BTreeSet<&AgentId> = self.eligible_agents(pool, call).collect();
+        ranked.iter().find(|agent| eligible.contains(agent))
+    }
+
     /// Selects the agents to offer this caller to: at most one, or several with ring-all.
     pub(crate) fn select_agents(&self, search: &AgentSearch, call: CallId) -> Vec<AgentId> {
         let callback = self.queued_callback(call).is_some();
@@ -212,6 +219,9 @@ impl Engine {
                 let Some(pool) = self.state.dispatch.pool(*id) else {
                     return Vec::new();
                 };
+                if let Some(agent) = self.best_scored_agent(pool, call) {
+                    return vec![agent.clone()];
+                }
                 let max = match pool.strategy {
                     Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
                     _ => 1,
@@ -233,7 +243,6 @@ impl Engine {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::net::IpAddr;
     use std::sync::Arc;
 

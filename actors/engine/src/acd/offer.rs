@@ -239,6 +239,7 @@ impl Engine {
         // Once every eligible agent has missed the caller, the skipped agents are candidates again.
         let skipped_count = if eligible.iter().any(|agent| missed(agent)) { 0 } else { skipped_count };
         let candidates = if is_reserved { 1 } else { pool.ready.len() - skipped_count };
+        let ranked = self.state.calls.queue_entry(subject.work_item).map(|entry| &entry.ranked_agents);
         let mut explanation = RoutingExplanation {
             index: self.state.meta.index,
             at: now,
@@ -254,6 +255,7 @@ impl Engine {
             waited_ms: now.since(factors.entered_at),
             aged: factors.is_aged(now),
             is_reserved,
+            is_scored: !is_reserved && ranked.is_some_and(|ranked| agents.iter().any(|agent| ranked.contains(agent))),
             winners: agents.to_vec(),
             candidates: considered.collect(),
             excluded: self.excluded_agents(skipped, pool, &eligible, is_reserved),

@@ -4,7 +4,7 @@
 use strowger_model::call::QueueEntry;
 use strowger_model::command::Rejection;
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{CallId, QueueName, TenantId, TenantKey};
+use strowger_model::ids::{AgentId, CallId, QueueName, TenantId, TenantKey};
 use strowger_model::operations::event::Value;
 
 use crate::Engine;
@@ -79,11 +79,19 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(call));
     }
 
-    /// Releases a queued call to the queue's agents.
-    pub(crate) fn end_route_wait(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
+    /// Releases a queued call to the queue's agents, optionally with an order of preference.
+    pub(crate) fn end_route_wait(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        ranked: Option<Vec<AgentId>>,
+    ) -> Result<(), Rejection> {
         self.check_waiting(tenant, call)?;
         if let Some(queue_entry) = self.queue_entry_mut(call) {
             queue_entry.route_until = None;
+            if let Some(ranked) = ranked {
+                queue_entry.ranked_agents = ranked;
+            }
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ use strowger_model::operations::event::Value;
 use strowger_model::operations::removed_objects::Removal;
 use strowger_model::ports::Rows;
 use strowger_model::security::ownership::NameKind;
+use strowger_model::site::preview::SitePreview;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{AgentSpec, FailoverMode, Site};
 use strowger_model::statistics::counters::{StatsRow, Subject};
@@ -289,7 +290,7 @@ impl Engine {
     pub(crate) fn apply_site(
         &mut self,
         rows: &mut dyn Rows,
-        apply: SiteApply,
+        (apply, preview): (SiteApply, Option<Arc<SitePreview>>),
         mode: RemovalMode,
         rollback: Option<u64>,
     ) -> Reply {
@@ -316,6 +317,7 @@ impl Engine {
                 _ => Arc::new(self.ownership_history_after(&site, rollback)),
             },
             delegated_routes: self.delegated_routes_after(&site),
+            preview,
         };
         let old_site = self.state.sites.get(&tenant).map(|row| Arc::clone(&row.site));
         let removed = old_site.iter().flat_map(|site| site.extensions.keys());

@@ -624,7 +624,12 @@ impl Engine {
             derived: DerivedProfile::default(),
             last_offer: existing.and_then(|existing| existing.last_offer.clone()),
             modified_index: self.state.meta.index,
+            field_history: Vec::new(),
         };
+        let fields = self.site(tenant).map_or(&[][..], |site| &site.records.customer_fields);
+        // The old value is missing from the history if it predates `keep_history`.
+        let history = existing.map(|existing| existing.with_kept_version(existing.field_history.clone(), fields));
+        customer.field_history = customer.with_kept_version(history.unwrap_or_default(), fields);
         if let Some(segmenter) = segmenter {
             customer = segmenter.segmented(rows, (customer, existing.is_none()), now);
         }

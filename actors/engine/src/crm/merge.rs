@@ -103,6 +103,7 @@ impl Engine {
             return 0;
         };
         target.created_at = target.created_at.min(source.created_at);
+        target.merge_field_history(source, self.site(tenant).map_or(&[], |site| &site.records.customer_fields));
         if source.last_contact_at > target.last_contact_at {
             target.last_contact_at = source.last_contact_at;
             target.last_agent = source.last_agent.clone().or(target.last_agent);

@@ -100,6 +100,9 @@ pub struct RoutingExplanation {
     /// The caller was reserved for this agent.
     #[serde(rename = "meant")]
     pub is_reserved: bool,
+    /// The scores of a routing application chose the agent, rather than the strategy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_scored: bool,
     /// The agents who got the offer; several with ring-all.
     pub winners: Vec<AgentId>,
     /// All eligible, ready agents in strategy order, winners first.
@@ -179,6 +182,7 @@ mod tests {
                 waited_ms: u64::MAX,
                 aged: true,
                 is_reserved: true,
+                is_scored: true,
                 winners: (0..64).map(name).collect(),
                 candidates: (0..64)
                     .map(|n| CandidateAgent {

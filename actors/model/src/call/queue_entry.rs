@@ -68,6 +68,9 @@ pub struct QueueEntry {
     /// Until then no agent is offered the call, so that a routing application can select a destination.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub route_until: Option<TimeMs>,
+    /// The agents whom a routing application prefers, best first. The caller does not wait for them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ranked_agents: Vec<AgentId>,
 }
 
 impl QueueEntry {

@@ -87,6 +87,11 @@ pub enum Action {
     Distribute {
         call: CallId,
     },
+    /// Like `Distribute`, with the agents to prefer, best first.
+    RankAgents {
+        call: CallId,
+        agents: Vec<AgentId>,
+    },
     ExtendWrapUp {
         agent: AgentId,
         by_ms: u64,

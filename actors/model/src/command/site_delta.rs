@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Rejection, SiteApply};
 use crate::ids::{AgentId, Extension, QueueName, TenantId};
+use crate::site::preview::SitePreview;
 use crate::site::row::SiteRow;
 
 /// A [`SiteApply`] from which the parts that equal its base version have been removed.
@@ -32,6 +33,8 @@ pub struct SiteDelta {
     /// Byte offset of the span's end.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     text_end: usize,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub preview: Option<Arc<SitePreview>>,
 }
 
 impl SiteDelta {
@@ -51,6 +54,7 @@ impl SiteDelta {
             text_start,
             text_end: base.text.len() - suffix,
             changed: apply,
+            preview: None,
         }
     }
 

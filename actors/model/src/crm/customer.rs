@@ -76,6 +76,8 @@ pub struct Customer {
     /// Field confirmations, by field name.
     #[serde(rename = "confirmed", default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmations: FieldConfirmations,
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub field_history: Vec<super::field_history::KeptVersion>,
 }
 
 impl Customer {

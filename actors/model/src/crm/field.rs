@@ -197,6 +197,9 @@ pub struct FieldSpec {
     /// How many days a confirmation of a key field stays valid; 0 for no expiry, `None` if no confirmation is required.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirm_days: Option<u32>,
+    /// Its past values stay with the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub keeps_history: bool,
 }
 
 impl FieldSpec {

@@ -202,6 +202,7 @@ mod tests {
             last_agent: None,
             source_hashes: BTreeMap::new(),
             fetch_origin: None,
+            field_history: Vec::new(),
             written_by: WrittenBy::System,
             derived: DerivedProfile::default(),
             last_offer: None,

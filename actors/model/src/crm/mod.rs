@@ -16,6 +16,7 @@ pub mod external_crm;
 pub mod facts;
 pub mod field;
 pub mod field_confirmation;
+pub mod field_history;
 pub mod file_merge;
 pub mod formula;
 pub mod history;

@@ -272,6 +272,16 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AuditRow.link", 4),
     ("MetaRow.audit_head", 4),
     ("WebhookSpec.otlp", 4),
+    ("SiteDelta.preview", 4),
+    ("SiteRow.preview", 4),
+    ("Visit.ranked_agents", 4),
+    ("Explanation.is_scored", 4),
+    ("AgentSpec.follows_shifts", 4),
+    ("QueueSpec.owner", 4),
+    ("ClientSpec.maintenance", 4),
+    ("ReportSpec.is_signed", 4),
+    ("FieldSpec.keeps_history", 4),
+    ("Customer.field_history", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -560,6 +570,7 @@ variants! {
         1: Call Minute Outcome Month AgentMinute TrunkMinute;
         2: InboundMinute TrunkRental Conversation SmsPart;
         3: Dial AgentlessMinute Survey AgentHour;
+        4: Maintenance;
     }
     crate::site::ReceiptIds as ReceiptIds { 2: Decimal Hex Same; }
     crate::site::RecordRule as RecordRule { 1: OnDemand Always Never; }
@@ -595,6 +606,7 @@ variants! {
         2: SetData Leg Connect;
         3: Redirect SendDtmf StartWrapUp Distribute FollowMe
            Membership ResetQueue UserEvent;
+        4: RankAgents;
     }
     crate::command::Command as Command {
         1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released CompareHashes=Compare

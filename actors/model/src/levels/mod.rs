@@ -87,7 +87,8 @@
 //! without TLS; the hold reminder; transfers during answer confirmation, and none out of a room; picking, labels
 //! and mentions in conversations; merges that keep the owner; drafts of new messages; generated summaries and draft
 //! reviews; translations of the web pages; the change log; parties in call events; users from the identity provider; the
-//! audit log's hash chain and feature codes; OTLP webhooks.
+//! audit log's hash chain and feature codes; OTLP webhooks; previews of site changes; agent scores; agents who follow
+//! their shifts; queue owners; maintenance costs; signed statements; lasting history of customer fields.
 
 mod declared;
 

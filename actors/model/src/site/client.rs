@@ -68,6 +68,9 @@ pub struct ClientSpec {
     /// Its share of each trunk's monthly rental, in millionths of the currency.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub trunk_rental: BTreeMap<TrunkName, u64>,
+    /// The tenant's monthly maintenance cost, in millionths of the currency.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub maintenance: Option<u64>,
 }
 
 /// The quotas of a client; `None` is unlimited.
@@ -146,6 +149,8 @@ pub enum PricedUnit {
     Survey,
     /// An hour of agent work on the client's calls. It is billed in thousandths of an hour.
     AgentHour,
+    /// A month of maintenance.
+    Maintenance,
 }
 
 impl PricedUnit {
@@ -166,6 +171,7 @@ impl PricedUnit {
             Self::AgentlessMinute => "agentless_minute",
             Self::Survey => "survey",
             Self::AgentHour => "agent_hour",
+            Self::Maintenance => "maintenance",
         }
     }
 
@@ -177,7 +183,9 @@ impl PricedUnit {
     /// True for the tenant's internal costs, false for units billed to the client.
     pub fn is_cost(&self) -> bool {
         match self {
-            Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => true,
+            Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) | Self::Maintenance => {
+                true
+            }
             Self::Call
             | Self::Minute
             | Self::Outcome(_)

@@ -31,6 +31,9 @@ pub struct ReportSpec {
     /// The saved report to run, instead of `subject` and `interval`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub saved: Option<ReportName>,
+    /// Each file of a statement comes with a detached signature.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_signed: bool,
 }
 
 /// A query on the reporting database, with its chart.

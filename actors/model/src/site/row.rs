@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::security::extension_route::ExtensionRoute;
 use crate::security::ownership::OwnershipHistory;
 use crate::site::Site;
+use crate::site::preview::SitePreview;
 use crate::time::TimeMs;
 
 /// A tenant's active site.
@@ -24,4 +25,7 @@ pub struct SiteRow {
     /// The routes to extensions that supervisors have configured.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub delegated_routes: BTreeSet<ExtensionRoute>,
+    /// The preview that its author saw.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub preview: Option<Arc<SitePreview>>,
 }

@@ -535,7 +535,8 @@ impl StatementBuilder {
                 PricedUnit::AgentMinute
                 | PricedUnit::TrunkMinute
                 | PricedUnit::InboundMinute
-                | PricedUnit::TrunkRental(_) => 0,
+                | PricedUnit::TrunkRental(_)
+                | PricedUnit::Maintenance => 0,
             };
             // Skip zero quantities, so that a superseded price that was never used gets no line item.
             if units > 0 {
@@ -567,6 +568,9 @@ impl StatementBuilder {
         }
         for (trunk, rental) in &last.client.trunk_rental {
             self.charge(&PricedUnit::TrunkRental(trunk.clone()), *rental, 1);
+        }
+        if let Some(cost) = last.client.maintenance {
+            self.charge(&PricedUnit::Maintenance, cost, 1);
         }
         for (price, ms) in std::mem::take(&mut self.agents_ms) {
             self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));

@@ -83,6 +83,7 @@ fn local_site(row: &SiteRow) -> Arc<SiteRow> {
     Arc::new(SiteRow {
         ownership_history: Arc::default(),
         delegated_routes: [].into(),
+        preview: None,
         site: Arc::new(site),
         text: String::new(),
         ..*row

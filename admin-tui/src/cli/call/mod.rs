@@ -277,7 +277,9 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
         CallVerb::Lead { id, interest, product, note, next, owner } => {
             session.run_action(Action::Lead { call: id, interest, product, note, next, owner })
         }
-        CallVerb::Distribute { id } => session.run_action(Action::CallDistribute { call: id }),
+        CallVerb::Distribute { id } => {
+            session.run_action(Action::CallDistribute { call: id, scores: Default::default() })
+        }
         CallVerb::Prefer { id, agent } => session.run_action(Action::CallPrefer { call: id, agent }),
     }
 }

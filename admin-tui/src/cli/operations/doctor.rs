@@ -18,7 +18,7 @@ use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
-use strowger_api::{Alarm, CallAudioQuality, CallStats, Cluster, ExtensionInfo, Node, Overview, Trunk};
+use strowger_api::{Alarm, CallAudioQuality, CallStats, Cluster, ExtensionInfo, Node, Overview, Queue, Trunk};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -122,6 +122,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         scrub::check_scrub(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         check_backup(&cluster, &overview.alarms, &zone),
     ];
+    checks.extend(list_if_permitted(session, ops::queue_list())?.as_deref().map(check_queue_owners));
     checks.extend(zones::run(session, &nodes, &overview.alarms));
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
     if let Some(trunks) = list_if_permitted(session, ops::trunk_list())? {
@@ -418,6 +419,12 @@ fn check_queue_stats(stats: &[CallStats]) -> Check {
         })
         .collect();
     check("offered is the sum of its parts", &problems, format!("{} queues", stats.len()))
+}
+
+fn check_queue_owners(queues: &[Queue]) -> Check {
+    let unowned: Vec<&str> = queues.iter().filter(|queue| queue.owner.is_none()).map(|queue| &*queue.name).collect();
+    let problems = Vec::from_iter((!unowned.is_empty()).then(|| format!("no `owner` for {}", unowned.join(", "))));
+    check("queue owners", &problems, "every queue has one".to_owned()).with_severity(Outcome::Note)
 }
 
 /// Reports invariant violations. Each node checks its invariants every second, and the responding node raises an alarm

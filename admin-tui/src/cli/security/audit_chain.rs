@@ -53,6 +53,10 @@ impl Chain {
         }
         let problem = match &self.head {
             _ if !record.is_intact() => "was changed or inserted",
+            // Retention would have deleted the entries without a hash first.
+            None if self.unchained > 0 && record.previous.as_deref() != Some("") => {
+                "follows entries that lost their hash"
+            }
             Some(_) if record.previous != self.head => "does not follow its predecessor, which was changed or removed",
             _ => {
                 self.verified += 1;

@@ -29,10 +29,14 @@ pub struct ChangeOptions {
     /// Validate and show the diff without applying
     #[arg(long)]
     pub dry_run: bool,
+    /// Replay the last seven days' calls against the change, and show its effect; apply it only after confirmation or
+    /// with --yes
+    #[arg(long)]
+    pub preview: bool,
     /// Fail unless this configuration version is still active
     #[arg(long, value_name = "VERSION")]
     pub base: Option<u64>,
-    /// Do not ask for confirmation of removals
+    /// Do not ask for confirmation of removals, or after a preview
     #[arg(long, short)]
     pub yes: bool,
 }
@@ -197,11 +201,11 @@ fn change_membership(session: &Session, op: EditOp, queue: &str, agent: &str) ->
 }
 
 fn send(session: &Session, edits: Vec<SiteEdit>, mut options: ChangeOptions) -> Result<Exit, Failure> {
-    options.yes |= edits.iter().all(|edit| edit.op != EditOp::Delete);
+    options.yes |= !options.preview && edits.iter().all(|edit| edit.op != EditOp::Delete);
     let client = session.client.fork(limits::APPLY_TIMEOUT)?;
     let mut request = edit_request(edits)?;
-    super::apply_change(session, options, |dry_run, base| {
-        (request.dry_run, request.base) = (dry_run, base);
+    super::apply_change(session, options, |options| {
+        (request.dry_run, request.base, request.preview) = (options.dry_run, options.base, options.preview);
         client.send(ops::site_edit().json(), &request)
     })
 }

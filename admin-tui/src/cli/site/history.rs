@@ -77,5 +77,6 @@ fn show(session: &Session, number: u64, base: Option<u64>) -> Result<Exit, Failu
         Some(diff) => lines.extend(diff),
     }
     let lines: Vec<_> = lines.iter().map(|line| text::sanitise(line)).collect();
-    session.print(&(lines.join("\n") + "\n"))
+    let preview = version.preview.map(|preview| super::preview::text(session, &preview));
+    session.print(&(lines.join("\n") + "\n" + &preview.unwrap_or_default()))
 }

@@ -8,6 +8,7 @@ pub mod explain;
 pub mod export;
 pub mod generate;
 pub mod history;
+pub mod preview;
 pub mod prompt_sets;
 pub mod section;
 
@@ -76,6 +77,8 @@ pub enum SiteVerb {
 
 /// Error code with which the server reports how many TTS prompts are still to be synthesised.
 const TTS_PENDING: &str = "SW0231";
+/// Likewise, how far a preview has got.
+const PREVIEW_PENDING: &str = "SW0232";
 
 /// Runs a site subcommand. `session` is lazy, because some subcommands work without a cluster.
 pub fn run(
@@ -91,8 +94,8 @@ pub fn run(
         SiteVerb::Apply { file, options } => {
             let session = session()?;
             let mut upload = read(&file, options.dry_run, OnMissing::Fail)?;
-            apply_change(&session, options, |dry_run, base| {
-                (upload.dry_run, upload.base) = (dry_run, base);
+            apply_change(&session, options, |options| {
+                (upload.dry_run, upload.base, upload.preview) = (options.dry_run, options.base, options.preview);
                 session.client.send(ops::site_apply().json(), &upload)
             })
         }
@@ -108,19 +111,41 @@ pub fn run(
     }
 }
 
-/// Applies a change by calling `post(dry_run, base)`. In a terminal, it first does a dry run and asks for confirmation
+/// Applies a change by calling `post`. In a terminal, it first does a dry run and asks for confirmation
 /// of any removals. The real change then succeeds only if the previewed version is still active.
 pub(super) fn apply_change(
     session: &Session,
     mut options: ChangeOptions,
-    mut post: impl FnMut(bool, Option<u64>) -> Result<Value, Failure>,
+    mut post: impl FnMut(ChangeOptions) -> Result<Value, Failure>,
 ) -> Result<Exit, Failure> {
-    let mut send = |dry_run: bool, base: Option<u64>| {
-        retry_while_tts_pending(|| post(dry_run, base), |progress| eprintln!("{}", text::sanitise(progress)))
+    let mut send = |options: ChangeOptions| {
+        retry_while_pending(|| post(options), |progress| eprintln!("{}", text::sanitise(progress)))
             .map_err(as_invalid_file)
     };
+    if options.preview {
+        let response = send(ChangeOptions { dry_run: true, ..options })?;
+        let change: SiteChange = session.client.decode(&response)?;
+        let Some(preview) = &change.preview else {
+            return Err(Failure::usage("this node cannot preview a change", "upgrade it, or use --dry-run"));
+        };
+        if options.dry_run || !(options.yes || confirm::is_interactive()) {
+            return print_change(session, &response);
+        }
+        if !options.yes {
+            eprint!("{}{}", change_text(&change), preview::text(session, preview));
+            if !confirm::prompt_yes_no("Apply?")? {
+                eprintln!("cancelled, nothing changed");
+                return Ok(Exit::Refused);
+            }
+        }
+        let mut applied = send(ChangeOptions { preview: false, base: Some(change.version), ..options })?;
+        if options.yes {
+            applied["preview"] = response["preview"].clone();
+        }
+        return print_change(session, &applied);
+    }
     if !options.dry_run && !options.yes && confirm::is_interactive() {
-        let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
+        let preview: SiteChange = session.client.decode(&send(ChangeOptions { dry_run: true, ..options })?)?;
         options.base = Some(preview.version);
         if preview.diff.iter().any(|line| is_removal(line)) {
             let warnings = preview.warnings.iter().map(|warning| format!("warning: {warning}"));
@@ -137,7 +162,7 @@ pub(super) fn apply_change(
             }
         }
     }
-    print_change(session, &send(options.dry_run, options.base)?)
+    print_change(session, &send(options)?)
 }
 
 /// True for a diff line that removes an object, a value or a list item, or that stands for omitted lines.
@@ -148,17 +173,19 @@ fn is_removal(line: &str) -> bool {
             .any(|(old, new)| matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count())
 }
 
-/// Resends a site while TTS prompts are pending, because a single request may not have time to synthesise them all.
+/// Resends a site while TTS prompts or its preview are pending, which may take longer than one request.
 /// Each progress message goes to `on_progress`. A repeated message means that no progress was made, and is returned as
 /// the error.
-fn retry_while_tts_pending(
+pub(crate) fn retry_while_pending(
     mut send: impl FnMut() -> Result<Value, Failure>,
     mut on_progress: impl FnMut(&str),
 ) -> Result<Value, Failure> {
     let mut seen: Vec<String> = Vec::new();
     loop {
         match send() {
-            Err(Failure::Api { problem, .. }) if problem.code == TTS_PENDING && !seen.contains(&problem.what) => {
+            Err(Failure::Api { problem, .. })
+                if [TTS_PENDING, PREVIEW_PENDING].contains(&&*problem.code) && !seen.contains(&problem.what) =>
+            {
                 on_progress(&problem.what);
                 seen.push(problem.what);
             }
@@ -283,7 +310,7 @@ fn read(path: &Path, dry_run: bool, missing: OnMissing) -> Result<SiteUpload, Fa
         let encoded = base64::engine::general_purpose::STANDARD.encode(bytes);
         attachments.insert(name, encoded);
     }
-    Ok(SiteUpload { file, text, attachments, dry_run, base: None })
+    Ok(SiteUpload { file, text, attachments, dry_run, base: None, preview: false })
 }
 
 /// Rejects an oversized upload before reading it, and names its largest file.
@@ -398,7 +425,10 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
             let secrets = change.get("generated").and_then(Value::as_array);
             render::list(Output::Csv, &shape::SECRET, secrets.map_or(&[], Vec::as_slice))
         }
-        Output::Table => change_text(&session.client.decode(change)?),
+        Output::Table => {
+            let change: SiteChange = session.client.decode(change)?;
+            change_text(&change) + &change.preview.map(|preview| preview::text(session, &preview)).unwrap_or_default()
+        }
     };
     session.print(&text)
 }
@@ -503,7 +533,7 @@ mod tests {
         {
             let mut responses = [pending("62 of 90"), pending("30 of 90"), last].into_iter();
             let mut reported = Vec::new();
-            let result = retry_while_tts_pending(
+            let result = retry_while_pending(
                 || responses.next().expect("no further retry"),
                 |progress| reported.push(progress.to_owned()),
             );

@@ -19,6 +19,11 @@ pub enum StatementVerb {
     Show(ShowArgs),
     /// Export a statement for the client as printable .html or .xlsx
     Export(ExportArgs),
+    /// Print the public key that verifies signed statements
+    Key {
+        /// Client name
+        client: String,
+    },
 }
 
 /// Selects a statement, or the calls behind one of its metrics.
@@ -60,6 +65,14 @@ pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
         StatementVerb::Show(args) if args.calls.is_some() || args.outcome.is_some() => list_calls(session, args),
         StatementVerb::Show(args) => show(session, args),
         StatementVerb::Export(args) => export(session, args),
+        StatementVerb::Key { client } => {
+            let key = session.client.call(ops::statement_show(client, "now"))?.signing_key;
+            match session.output {
+                _ if key.is_empty() => Err(Failure::usage("this node cannot sign statements", "upgrade it")),
+                Output::Json => session.print(&render::json(&json!({ "signing_key": key }))),
+                Output::Table | Output::Csv => session.print(&key),
+            }
+        }
     }
 }
 

@@ -265,6 +265,7 @@ impl App {
     }
 
     fn submit_form(&mut self, mut form: Box<Form>) -> Vec<Effect> {
+        form.preview.take_if(|_| form.question != Some(Question::Effect));
         (form.error, form.question) = (None, None);
         match form.purpose.clone() {
             Purpose::Site(site) if site.object.is_some() && form.changes().is_empty() => {
@@ -321,6 +322,9 @@ impl App {
                 site::rebase(form, &latest, translations);
                 let text = english("not saved: someone else changed this. Review the values and save again");
                 form.error = Some(translations.translate(text).to_owned());
+            }
+            (Ok(Outcome::Previewed(preview)), Mode::Form(form)) => {
+                (form.preview, form.question, form.is_saving) = (Some(preview), Some(Question::Effect), false);
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
                 let object = form

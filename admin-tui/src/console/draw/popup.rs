@@ -5,6 +5,7 @@ use ratatui::layout::Rect;
 
 use super::canvas::Canvas;
 use super::footer::draw_key_hint;
+use crate::cli::rate_change;
 use crate::console::app::{App, Mode};
 use crate::console::form::{Question, capitalised};
 use crate::console::grid::Tone;
@@ -28,6 +29,9 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
                 Some(Question::Remove) => {
                     translations.format("Remove {names}?", &[("names", form.removals(translations).join(", "))])
                 }
+                Some(Question::Effect) => {
+                    form.preview.as_ref().map(|preview| effect(preview, translations)).unwrap_or_default()
+                }
                 None => return,
             };
             confirm(canvas, area, &question, translations);
@@ -46,8 +50,28 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     }
 }
 
+/// Asks whether to save a change, after its largest effects.
+fn effect(preview: &strowger_api::SitePreview, translations: &Translations) -> String {
+    const SHOWN: usize = 4;
+    let summary = [("n", preview.rerouted), ("calls", preview.replayed)];
+    let mut lines = vec![translations.format("Of last week's {calls} calls, {n} would end up elsewhere.", &summary)];
+    let reroutes = preview.reroutes.iter().take(SHOWN);
+    lines.extend(reroutes.map(|reroute| format!("{}: {} → {}", reroute.count, reroute.before, reroute.after)));
+    for queue in preview.queues.iter().filter(|queue| queue.before != queue.after).take(SHOWN) {
+        let (before, after) = (&queue.before, &queue.after);
+        let values = [
+            ("queue", queue.name.clone()),
+            ("level", rate_change(before.service_level_permille, after.service_level_permille)),
+            ("abandoned", rate_change(before.abandon_permille, after.abandon_permille)),
+        ];
+        lines.push(translations.format("{queue}: service level {level}, abandoned {abandoned}", &values));
+    }
+    lines.push(translations.translate("Save the change?").to_owned());
+    lines.join("\n")
+}
+
 fn confirm(canvas: &mut Canvas<'_>, area: Rect, question: &str, translations: &Translations) {
-    let lines = wrapped(&capitalised(question), area);
+    let lines: Vec<String> = capitalised(question).lines().flat_map(|line| wrapped(line, area)).collect();
     let answers = dialog(canvas, area, translations.translate("Confirm"), &lines, 2);
     let answers = Rect { y: answers.bottom().saturating_sub(1), ..answers };
     let x = draw_key_hint(canvas, answers, 1, ("y", translations.translate("yes")), KeyCode::Char('y'));

@@ -1,14 +1,17 @@
 //! Background jobs that perform the API requests of forms and pages.
 
 use serde_json::{Value, json};
-use strowger_api::{Agent, SiteKeyInfo, SiteObjects, SiteSection, SiteVersion, ops};
+use strowger_api::site_spelling::Spelling;
+use strowger_api::{
+    Agent, EditOp, SiteChange, SiteEdits, SiteKeyInfo, SiteObjects, SitePreview, SiteSection, SiteVersion, ops,
+};
 use tokio::sync::mpsc::Sender;
 
 use super::Form;
 use super::layout::{LOGIN, SCHEDULE};
 use super::site::{SiteForm, assumed_section};
 use crate::cli::embedded_import::{self, ImportEvent, ImportRun};
-use crate::cli::objects_request;
+use crate::cli::{objects_request, retry_while_pending};
 use crate::client::Client;
 use crate::console::app::Msg;
 use crate::error::Failure;
@@ -66,6 +69,8 @@ pub enum Outcome {
     Opened(SiteObjects),
     /// The object was changed concurrently; nothing was saved.
     Conflict(SiteObjects),
+    /// The change would affect callers; nothing was saved.
+    Previewed(SitePreview),
     /// The site change, and the invitation link of a new agent.
     Saved(Value, Option<Result<String, Failure>>),
     /// An invitation link.
@@ -170,9 +175,37 @@ fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failur
         }
         request.base = Some(latest.version);
     }
+    if form.preview.is_none()
+        && let Some(preview) = predicted_effect(client, &request)?
+    {
+        return Ok(Outcome::Previewed(preview));
+    }
     let change = client.send(ops::site_edit().json(), &request)?;
     let is_new_agent = site.object.is_none() && site.section.name == "agent";
     Ok(Outcome::Saved(change, is_new_agent.then(|| invite(client, &site.name(form), form.value(LOGIN)))))
+}
+
+/// Previews an edit that may change routing; `None` if it would have changed nothing for last week's callers.
+fn predicted_effect(client: &Client, request: &SiteEdits) -> Result<Option<SitePreview>, Failure> {
+    let may_reroute = request.edits.iter().any(|edit| match Spelling::Standard.section(&edit.section) {
+        "canary" => true,
+        // Nothing leads to a new object yet.
+        _ if edit.op == EditOp::Create => false,
+        "agent" => ["queues", "skills", "team"].iter().any(|key| edit.values.keys().any(|path| path.starts_with(key))),
+        section => ["queue", "number", "menu", "flow", "hours", "ring_group"].contains(&section),
+    });
+    if !may_reroute {
+        return Ok(None);
+    }
+    let request = SiteEdits { dry_run: true, preview: true, ..request.clone() };
+    let change: SiteChange = match retry_while_pending(|| client.send(ops::site_edit().json(), &request), |_| {}) {
+        // An older node refuses the field.
+        Err(failure) if failure.status() == Some(400) => return Ok(None),
+        response => client.decode(&response?)?,
+    };
+    Ok(change
+        .preview
+        .filter(|preview| preview.rerouted > 0 || preview.queues.iter().any(|queue| queue.before != queue.after)))
 }
 
 fn invite(client: &Client, agent: &str, login: &str) -> Result<String, Failure> {

@@ -189,3 +189,33 @@ fn every_site_form_is_translated() {
     }
     assert!(untranslated.is_empty(), "zh-site.toml lacks {untranslated:?}");
 }
+
+#[test]
+fn a_change_that_reroutes_callers_is_saved_only_after_confirmation() {
+    let mut console = TestConsole::new();
+    let queue = site_sections().into_iter().find(|loaded| loaded.section.name == "queue").expect("a section");
+    let reroute =
+        json!({"dialled": "", "options": "", "before": "queue:a", "after": "rejected", "count": 7, "calls": []});
+    let preview = strowger_api::SitePreview {
+        replayed: 90,
+        rerouted: 7,
+        reroutes: vec![from_json(reroute)],
+        ..Default::default()
+    };
+    let is_confirmed = |effects: Vec<Effect>| match &effects[..] {
+        [Effect::Form(Job::Save(_, form))] => form.preview.is_some(),
+        other => panic!("{other:?}"),
+    };
+    let ask = |console: &mut TestConsole| {
+        console.send(Msg::Form(Box::new(Ok(Outcome::Previewed(preview.clone())))));
+        let screen = console.screen((80, 24));
+        assert!(screen.contains("7: queue:a → rejected") && screen.contains("Save the change?"), "{screen}");
+    };
+    open(&mut console, &queue);
+    assert!(!is_confirmed(console.edit_row(0)));
+    ask(&mut console);
+    assert!(console.keys("n").is_empty());
+    assert!(!is_confirmed(console.key(KeyCode::Enter)));
+    ask(&mut console);
+    assert!(is_confirmed(console.keys("y")));
+}

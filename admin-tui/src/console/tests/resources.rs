@@ -66,6 +66,7 @@ impl TestConsole {
                     form.focus = if field.part == Part::Add { index } else { form.focus };
                     field.text = match field.kind {
                         FieldKind::Bool => "true".to_owned(),
+                        FieldKind::Table if field.key == "scores" => "a=1".to_owned(),
                         FieldKind::Map | FieldKind::Table | FieldKind::Records => "a=b".to_owned(),
                         _ => field.choices.first().cloned().unwrap_or("7".to_owned()),
                     };

@@ -126,6 +126,7 @@ fn details_cell(ctx: &ViewContext<'_>, agent: &Agent) -> Cell {
     let chats = (agent.chats > 0).then(|| ctx.format("chats: {n}", &[("n", agent.chats)]));
     let is_offline = agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
     let inbox = is_offline.then(|| ctx.translate("inbox offline").to_owned());
+    let inbox = inbox.or_else(|| agent.no_desktop.then(|| ctx.translate("no desktop").to_owned()));
     let parts: Vec<String> = [caller, chats, next, inbox].into_iter().flatten().collect();
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
     let tone = Tone::Warn.when(is_pending);

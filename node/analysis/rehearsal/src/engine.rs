@@ -29,7 +29,9 @@ use self::parties::{LiveCall, Party};
 use self::row_store::MemoryRows;
 pub use self::totals::{Outcome, Run};
 use crate::failure::Component;
+use crate::recorded_call::RecordedCall;
 use crate::scenario::{Centre, Rehearsal, Scenario};
+use crate::site::UNLIMITED_TRUNK;
 use crate::time::DAY;
 use crate::traffic::{Caller, KeyedRng, exponential};
 
@@ -51,6 +53,8 @@ enum Event<'r> {
     HangUp(CallId, u32),
     Fail(&'r Component),
     Recover(&'r Component),
+    /// The cluster notices a partition or a slow disk, or that the disk has recovered.
+    Detect(&'r Component),
     RefreshHours,
     Redial((usize, u64), &'r Caller),
     /// The next round of campaigns and waiting chats.
@@ -135,6 +139,9 @@ impl<'r> Engine<'r> {
         engine.start_breaks(run);
         engine.start_workload(callers);
         for (index, caller) in callers.iter().enumerate() {
+            if !(rehearsal.on_arrival)() {
+                return Err(OperatorError::new(code::REHEARSAL_INPUT, "the replay was cancelled", "start it again"));
+            }
             while engine.step(caller.at) {}
             engine.arrive((index, 0), caller);
         }
@@ -251,6 +258,7 @@ impl<'r> Engine<'r> {
             Event::CloseChat(id) => self.close_chat(id),
             Event::Fail(component) => self.fail(component),
             Event::Recover(component) => self.recover(component),
+            Event::Detect(component) => self.detect(component),
             Event::Act(action) => {
                 self.apply(Command::Act { id: String::new(), tenant: self.site.tenant.clone(), action });
             }
@@ -271,8 +279,15 @@ impl<'r> Engine<'r> {
         let mut trunks: Vec<&TrunkName> =
             centre.model.inbound_trunks.iter().filter(|trunk| self.is_reachable(trunk)).collect();
         trunks.sort_by_key(|trunk| trunk.as_str() != profile.trunk);
+        let (recorded, unlimited) = (rehearsal.recorded.get(index), TrunkName::from(UNLIMITED_TRUNK));
+        if recorded.is_some_and(|call| call.is_internal) {
+            trunks = vec![&unlimited];
+        }
         for trunk in trunks {
             let invite = self.invite(index, trunk, &route.number);
+            if self.is_isolated(invite.node) {
+                break;
+            }
             match self.apply(Command::CallArrived(invite)) {
                 Reply::Call { call, .. } => {
                     let party = Party {
@@ -282,21 +297,29 @@ impl<'r> Engine<'r> {
                         dtmf: &profile.dtmf,
                         transfer_to: &profile.transfer_to,
                         attempt,
+                        recorded,
                     };
                     self.live.insert(call, LiveCall::new(party, is_redial));
                     return;
                 }
                 Reply::CallRefused(cause) if cause == Cause::CONGESTION || cause == Cause::CLIENT_QUOTA => {}
                 _ if is_redial => return,
-                Reply::CallRefused(Cause::CLOSED) => return self.run.count(Outcome::Closed),
-                _ => return self.run.count(Outcome::Rejected),
+                Reply::CallRefused(Cause::CLOSED) => return self.count_refusal(index, Outcome::Closed),
+                _ => return self.count_refusal(index, Outcome::Rejected),
             }
         }
         if !is_redial {
-            self.run.count(Outcome::Blocked);
+            self.count_refusal(index, Outcome::Blocked);
             self.run.lost[totals::interval_index(&rehearsal.intervals, self.now)] += 1;
         }
         self.plan_redial(attempt, caller);
+    }
+
+    fn count_refusal(&mut self, index: usize, outcome: Outcome) {
+        self.run.count(outcome);
+        if !self.rehearsal.recorded.is_empty() {
+            self.run.destinations.insert(index, outcome.as_destination().to_owned());
+        }
     }
 
     fn plan_redial(&mut self, (index, redials): (usize, u64), caller: &'r Caller) {
@@ -314,13 +337,16 @@ impl<'r> Engine<'r> {
         let address = self.site.service_addresses[index % self.site.service_addresses.len()];
         let row = &self.state.addresses[&address];
         // Each caller gets a unique domestic number, so that callbacks can be dialled.
-        let number = format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
+        let invented = || format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
+        let recorded = self.rehearsal.recorded.get(index);
+        let number = recorded.map_or_else(invented, |call| call.from.clone());
         let e164 = number.parse::<E164>().ok();
         let node = row.holder.unwrap_or_default();
         let from = call::Caller { number, trunk: Some(trunk.clone()), e164, ..call::Caller::default() };
         let tenant = self.site.tenant.clone();
         CallArrived {
             checkpoint: Some(Vec::new()),
+            data: recorded.map(RecordedCall::carrier_data).unwrap_or_default(),
             ..CallArrived::new(tenant, address, node, row.epoch, from, to.to_owned())
         }
     }
@@ -351,6 +377,9 @@ impl<'r> Engine<'r> {
             };
             call.is_counted = true;
             self.run.count_cdr(cdr);
+            if call.party.recorded.is_some() {
+                self.run.trace(call.party.attempt.0, cdr);
+            }
         }
         result.reply
     }

@@ -1,4 +1,4 @@
-//! The node and trunk failures injected by `--fail` and `--chaos`.
+//! The failures injected by `--fail` and `--chaos`.
 
 use std::fmt;
 
@@ -12,6 +12,9 @@ use crate::traffic::Traffic;
 #[derive(Clone, PartialEq, Eq)]
 pub enum Component {
     Node(u8),
+    /// The node runs on, but cannot reach the others.
+    Partition(u8),
+    SlowDisk(u8),
     Trunk(TrunkName),
 }
 
@@ -19,6 +22,8 @@ impl fmt::Display for Component {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(node) => write!(out, "node:{node}"),
+            Self::Partition(node) => write!(out, "partition:{node}"),
+            Self::SlowDisk(node) => write!(out, "disk:{node}"),
             Self::Trunk(name) => write!(out, "trunk:{name}"),
         }
     }
@@ -66,6 +71,11 @@ impl Failure {
 
     pub fn describe(&self, clock: &Clock) -> String {
         let until = self.until.map(|until| format!(" to {}", clock.format(until)));
-        format!("{} down from {}{}", self.component, clock.format(self.from), until.unwrap_or_default())
+        let state = match self.component {
+            Component::Node(_) | Component::Trunk(_) => " down",
+            Component::Partition(_) => "",
+            Component::SlowDisk(_) => " slow",
+        };
+        format!("{}{state} from {}{}", self.component, clock.format(self.from), until.unwrap_or_default())
     }
 }

@@ -215,7 +215,7 @@ fn selector_for<'s>(template: &'s str, target: &'s IvrTarget) -> Option<Choice<'
     Some(Choice::Value(variable, name.strip_prefix(prefix)?.strip_suffix(suffix)?))
 }
 
-fn steps<'s>(site: &'s Site, script: &Script) -> &'s [FlowStep] {
+pub fn steps<'s>(site: &'s Site, script: &Script) -> &'s [FlowStep] {
     let Script::Flow(name) = script else {
         return &[];
     };

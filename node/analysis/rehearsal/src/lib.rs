@@ -1,4 +1,5 @@
-//! `strowgerd simulate`: simulates calls against a site in virtual time.
+//! `strowgerd simulate`: simulates calls against a site in virtual time. `site apply --preview` does so with the
+//! cluster's own history.
 //!
 //! The real state machine makes every routing decision. Callers, agents and carriers are modelled in `engine`. A result
 //! depends only on the input files, the options and the seed.
@@ -13,6 +14,8 @@ mod input;
 mod ivr;
 mod limits;
 mod options;
+mod preview;
+mod recorded_call;
 mod recorded_stats;
 mod report;
 mod routes;
@@ -33,6 +36,7 @@ use strowger_platform::runtime::Output;
 
 use self::engine::{Engine, Run};
 pub use self::options::RehearseOptions;
+pub use self::preview::preview_site;
 use self::report::Report;
 use self::scenario::Rehearsal;
 

@@ -15,3 +15,7 @@ pub const NAMES_LISTED: usize = 10;
 pub const AGENT_STATES: u64 = 8_000_000;
 /// Maximum leads per campaign, or chats per account. Their rows are held in memory.
 pub const VOLUME: usize = 200_000;
+/// Maximum calls in a preview, which runs inside a node. Older ones are left out, and a note says so.
+pub const PREVIEW_CALLS: usize = 250_000;
+/// Maximum groups of rerouted calls in a preview; smaller ones are only counted.
+pub const REROUTES: usize = 30;

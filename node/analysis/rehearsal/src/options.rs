@@ -83,6 +83,10 @@ pub struct RehearseOptions {
     ///
     /// All given failures form one scenario. A time of day is on the first day, and without a duration there is no
     /// recovery.
+    ///
+    /// `partition:2` cuts node 2 off from the others. Calls to its addresses are lost until the failover, 1.25 s later.
+    /// `disk:2` slows its disk, so that it hands over its addresses after 3 s, and takes none until 30 s after the
+    /// recovery. The slower commits themselves are not modelled.
     #[arg(long, value_name = "WHAT@TIME[+DURATION]")]
     pub(crate) fail: Vec<String>,
     /// Fail each node and each trunk in turn, for 30 minutes of the busy hour
@@ -160,6 +164,13 @@ pub struct RehearseOptions {
 }
 
 impl RehearseOptions {
+    /// The defaults, for a replay without files.
+    pub(crate) fn defaults() -> Self {
+        use clap::{Args, FromArgMatches};
+        let matches = Self::augment_args(clap::Command::new("")).get_matches_from(["", "--site=-", "--calls=-"]);
+        Self::from_arg_matches(&matches).expect("the other options have defaults")
+    }
+
     pub(crate) fn check_report_path(&self) -> Result<(), OperatorError> {
         let mut inputs = [&self.site, &self.calls]
             .into_iter()

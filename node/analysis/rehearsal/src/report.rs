@@ -21,8 +21,8 @@ const MODELLED: [&str; 6] = [
     "Agents adhere to their shifts, use the full wrap-up time, and do not hold. A transfer is blind, halfway through the talk time. Extensions always answer; \
      external numbers answer after 10 s.",
     "The carrier hunts through all inbound trunks. A site without trunks has unlimited channels.",
-    "Failures are detected instantly. A trunk failure drops its calls. Loss of quorum drops and blocks all calls, although \
-     a real cluster keeps established audio.",
+    "A node or trunk failure is detected instantly, a partition after 1.25 s and a slow disk after 3 s. A trunk failure drops \
+     its calls. Loss of quorum drops and blocks all calls, although a real cluster keeps established audio.",
     "Not included: SIP, audio, Raft, disks, server load, manual outbound calls, agentless campaigns, e-mail, SMS, and \
      run-time settings such as call forwarding and the blocklist.",
 ];

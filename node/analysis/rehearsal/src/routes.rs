@@ -67,6 +67,18 @@ impl Routes {
         Ok(routes)
     }
 
+    /// Every caller dials the recorded number, even if the site no longer has it.
+    pub fn as_dialled(site: &Site, profiles: &[Profile]) -> Self {
+        let mut navigators = BTreeMap::new();
+        let routes = profiles.iter().map(|profile| {
+            let queue = Some(QueueName::from(profile.queue.as_str())).filter(|queue| site.queues.contains_key(queue));
+            let navigator = navigators.entry(queue.clone()).or_insert_with(|| Arc::new(Navigator::new(site, queue)));
+            let route = Route { number: profile.number.clone(), navigator: Arc::clone(navigator) };
+            (Some(route), site.tiers.get(&profile.priority).copied().unwrap_or(0))
+        });
+        Self { profiles: routes.collect(), defaults: Vec::new(), warnings: Vec::new() }
+    }
+
     /// The route and priority of a caller.
     pub fn select(&self, profile: usize, draw: f64) -> (&Route, i64) {
         let (explicit, priority) = &self.profiles[profile];

@@ -14,6 +14,7 @@ use strowger_platform::operator_error::{OperatorError, code};
 
 use crate::agent_states::{self, WorkPeriod};
 use crate::failure::{Component, Failure};
+use crate::recorded_call::RecordedCall;
 use crate::routes::Routes;
 use crate::site::{ModelSite, UNLIMITED_TRUNK};
 use crate::time::{Clock, MINUTE};
@@ -41,6 +42,10 @@ pub struct Rehearsal<'o> {
     /// The starts of the report's intervals.
     pub intervals: Vec<u64>,
     pub warnings: Vec<String>,
+    /// In a preview, the details of each call; otherwise empty.
+    pub recorded: Vec<RecordedCall>,
+    /// Called before each arrival. If it returns false, the run is abandoned.
+    pub on_arrival: &'o (dyn Fn() -> bool + Sync),
 }
 
 pub struct Scenario {
@@ -102,6 +107,8 @@ impl<'o> Rehearsal<'o> {
             clock,
             traffic,
             scenarios: Vec::new(),
+            recorded: Vec::new(),
+            on_arrival: &|| true,
         };
         rehearsal.add_centre(&options.site, model, plan.as_ref())?;
         if !options.compare.is_empty() {
@@ -224,7 +231,8 @@ impl<'o> Rehearsal<'o> {
 
     fn add_failures(&mut self) -> Result<(), OperatorError> {
         let centres: Vec<Arc<Centre>> = self.scenarios.iter().map(|scenario| Arc::clone(&scenario.centre)).collect();
-        let known = components(&centres, self.options.nodes);
+        let mut known = components(&centres, self.options.nodes);
+        known.extend((1..=self.options.nodes).flat_map(|node| [Component::Partition(node), Component::SlowDisk(node)]));
         let failures = self.options.fail.iter().map(|text| Failure::parse(text, &known, &self.traffic, &self.clock));
         let failures = failures.collect::<Result<Vec<_>, _>>()?;
         let peak = self.options.chaos.then(|| self.traffic.busy_hour_failure_time());

@@ -42,6 +42,10 @@ impl ModelSite {
             .map_err(|error| input::input_error(file, error.into()))?;
         let attachments = files::read_referenced(file.parent().unwrap_or(Path::new("")), &text);
         let parsed = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
+        Ok(Self::new(parsed, nodes))
+    }
+
+    pub fn new(parsed: ParsedSite, nodes: u8) -> Self {
         let audio_ms = audio_lengths(&parsed);
         let mut site = parsed.site;
         let unmodelled = workload::unmodelled(&site);
@@ -60,7 +64,7 @@ impl ModelSite {
             inbound_trunks.push(UNLIMITED_TRUNK.into());
             site.trunks.insert(UNLIMITED_TRUNK.into(), TrunkSpec { channels: u32::MAX, ..TrunkSpec::default() });
         }
-        Ok(Self { site, audio_ms, inbound_trunks, unmodelled, aliases })
+        Self { site, audio_ms, inbound_trunks, unmodelled, aliases }
     }
 
     /// The agent that a shift plan names, as in `strowger shift import`; `None` if unknown or ambiguous.

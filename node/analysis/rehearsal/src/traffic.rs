@@ -106,6 +106,15 @@ impl Traffic {
         Ok(traffic)
     }
 
+    /// From a list that is sorted and not empty.
+    pub fn from_list(list: CallList, options: &RehearseOptions) -> Self {
+        let [start, last] =
+            [list.records.first(), list.records.last()].map(|record| record.map_or(0, |record| record.at));
+        let mut traffic = Self { calls: list.records.len(), list, start, end: last + 1, ..Self::default() };
+        traffic.fit(options);
+        traffic
+    }
+
     fn from_forecast(series: &Series, clock: &Clock) -> Result<Self, Error> {
         let mut list = CallList { profiles: vec![Profile::default()], ..CallList::default() };
         let (mut totals, mut total) = (Vec::new(), 0.0_f64);

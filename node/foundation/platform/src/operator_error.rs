@@ -166,6 +166,8 @@ pub mod code {
     pub const TTS_FAILED: &str = "SW0230";
     /// TTS rendering of the site's prompts ran out of time. The next request resumes it.
     pub const TTS_INCOMPLETE: &str = "SW0231";
+    /// The preview of a site change is still running. The next request waits for the same one.
+    pub const PREVIEW_PENDING: &str = "SW0232";
     /// A phone provisioning template is invalid.
     pub const PHONE_TEMPLATE: &str = "SW0220";
 

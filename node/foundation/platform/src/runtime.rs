@@ -78,13 +78,22 @@ impl Drop for SideRuntime {
 pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     /// The priority is lowered only moderately, because the work may briefly hold a lock that call processing needs.
     const NICE: i32 = 5;
+    with_niceness(NICE, work)
+}
+
+/// Like [`at_low_priority`], for long work that takes no such lock. Threads that it spawns inherit the priority.
+pub fn at_lowest_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    with_niceness(19, work)
+}
+
+fn with_niceness<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
     let runtime = Handle::try_current().ok();
     let result = std::thread::scope(|scope| {
         let thread = scope.spawn(|| {
             let _runtime = runtime.as_ref().map(Handle::enter);
             strict::enable();
             // A seccomp filter may forbid it.
-            let _ = rustix::process::nice(NICE);
+            let _ = rustix::process::nice(niceness);
             work()
         });
         thread.join()

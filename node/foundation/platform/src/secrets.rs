@@ -280,6 +280,11 @@ impl Vault {
         self.sip
     }
 
+    /// The private key that signs clients' statements; the same on every node.
+    pub fn statement_key(&self) -> [u8; 32] {
+        blake3::derive_key("strowger statement signature", &self.sip)
+    }
+
     /// Derives a name for `purpose` that is the same on every node, and unguessable outside the cluster.
     pub fn derive_name(&self, purpose: &str) -> String {
         let hash = blake3::keyed_hash(&self.sip, purpose.as_bytes());

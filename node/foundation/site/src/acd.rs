@@ -289,6 +289,13 @@ pub(super) const QUEUE: &[QueueKey] = &[
         |queue| &mut queue.route_wait_ms,
     )
     .since(3),
+    QueueKey::bound(
+        "owner",
+        "\"Anna Meyer\"",
+        "who is responsible for the queue and its business process; `strowger doctor` lists queues without one",
+        |queue| super::bind::verbatim(&mut queue.owner),
+    )
+    .since(4),
     QueueKey::flag(
         "allow_picking",
         "true",
@@ -436,6 +443,18 @@ pub(super) const AGENT: &[AgentKey] = &[
         &mut agent.auto_answer
     })
     .since(1),
+    AgentKey::flag(
+        "follow_shifts",
+        "true",
+        "whether the [shift plan](../contact-centre/planning.md) signs the agent in and out",
+        |agent| &mut agent.follows_shifts,
+    )
+    .since(4)
+    .details(
+        "It does so within ten seconds of the start and end of each period for calls, so also for breaks. A call in \
+         progress continues. An agent who signs in or out by hand stays so until the next such time, and one whose \
+         user is disabled is not signed in.",
+    ),
     super::account::CAPACITY,
     AgentKey::flag(
         "assume_inbox",

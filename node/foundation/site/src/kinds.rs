@@ -118,6 +118,17 @@ pub(super) const FIELD: &[FieldKey] = &[
          /v1/customers/{id}` says who confirmed what and when.",
     )
     .requires("key"),
+    FieldKey::flag(
+        "keep_history",
+        "false",
+        "whether past values stay in the customer's history for as long as the customer exists, as proof of consent",
+        |field| &mut field.keeps_history,
+    )
+    .since(4)
+    .details(
+        "Only for custom fields of customers. Other changes expire with the CDRs, or after 50 more. A customer holds \
+         64 KiB of such history, about a thousand changes; beyond that the oldest are dropped.",
+    ),
 ];
 
 pub(super) const KIND: &[KindKey] = &[
@@ -349,6 +360,10 @@ impl SiteReader<'_> {
         if built_in.contains(&name.value.as_str()) && field.field_type != FieldType::Text {
             let what = format!("`{}` is a built-in field with a fixed type", name.value);
             return fail(what, "remove `type`, or rename the field");
+        }
+        if field.keeps_history && (built_in != customer::BUILT_IN_FIELDS || built_in.contains(&name.value.as_str())) {
+            let what = "`keep_history` applies only to custom fields of customers";
+            return Err(value_error(what, "remove it", section.location_of("keep_history")));
         }
         if field.field_type == FieldType::Choice(Vec::new()) {
             let what = format!("field {} has no choices", name.value);

@@ -119,12 +119,20 @@ pub(super) const CLIENT: &[ClientKey] = &[
     )
     .since(1)
     .details(
-        "Your costs on a statement cover calls only: these minutes, outbound minutes at your `[[rate]]`, toll-free \
+        "Your costs on a statement are `maintenance_per_month` and those of calls: these minutes, outbound minutes at your `[[rate]]`, toll-free \
          minutes at the number's `cost_per_minute` from the answer, including IVR and queue time, and a trunk's \
          `rental_per_month`, split equally among its `rental_clients`, by default all clients. Only administrators \
          and supervisors see them.",
     )
     .display_with(|client| display::optional(client.agent_minute.map(format_amount))),
+    ClientKey::bound(
+        "maintenance_per_month",
+        "\"120.00\"",
+        "internal monthly cost of maintenance, in the tenant's `currency`; hidden from the client",
+        |client| bind::parsed(&mut client.maintenance, |text| parse_money(&text)),
+    )
+    .since(4)
+    .display_with(|client| display::optional(client.maintenance.map(format_amount))),
 ];
 
 pub(super) const PRICE: &[PriceKey] = &[

@@ -51,6 +51,14 @@ pub(super) const REPORT: &[ReportKey] = &[
         bind::client(&mut report.client)
     })
     .since(1),
+    ReportKey::flag("sign", "false", "whether each file of a statement comes with a signature, as `FILE.sig`", |report| {
+        &mut report.is_signed
+    })
+    .since(4)
+    .details(
+        "The signature is Ed25519. Give the client the public key from `strowger statement key CLIENT`, with which \
+         `openssl pkeyutl -verify -rawin -pubin -inkey key.pem -in FILE -sigfile FILE.sig` checks a file.",
+    ),
     ReportKey::text(
         "directory",
         "\"acme\"",
@@ -136,6 +144,9 @@ impl SiteReader<'_> {
             let what = "team and tenant statistics cannot be filtered by client";
             let next = "set type = \"client\", or remove `client`";
             return Err(value_error(what, next, name.location));
+        }
+        if spec.is_signed && spec.subject != ReportSubject::Statement {
+            return Err(value_error("only statements can be signed", "remove `sign`", section.location_of("sign")));
         }
         if spec.saved.is_some() {
             self.complete_saved_report(&section, &mut spec)?;

@@ -87,6 +87,7 @@ mod search;
 mod secure_dtmf;
 mod segmentation;
 mod site_edits;
+mod site_preview;
 pub mod site_spelling;
 mod sites;
 mod sql_queries;
@@ -213,6 +214,7 @@ pub use self::segmentation::{
 pub use self::site_edits::{
     EditOp, NewTemporaryAssignment, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection, is_sentence,
 };
+pub use self::site_preview::{PreviewCall, PreviewQueue, PreviewReroute, PreviewResult, PreviewVariant, SitePreview};
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, PROMPT_SET_AUDIO_SUFFIXES, PROMPT_SET_TEXT_FILES,
     SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SECRET_KEYS, SiteChange, SiteUpload, SiteVersion, ffmpeg_command,
@@ -565,6 +567,10 @@ pub enum Action {
     CallDistribute {
         /// Call id.
         call: String,
+        /// Up to 200 agents with their scores, as from a predictive model. The call is offered to the eligible, ready
+        /// agent with the highest score. If there is none, the queue's strategy applies.
+        #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+        scores: std::collections::BTreeMap<String, f64>,
     },
     /// Extends an agent's wrap-up.
     AgentExtendWrapUp {

@@ -76,6 +76,9 @@ pub struct Agent {
     /// Whether the inbox is connected, as chat offers require; `null` unless the agent serves a web chat.
     #[serde(default)]
     pub inbox_connected: Option<bool>,
+    /// True if a signed-in agent has a login, but no desktop has used it for 30 s. Calls and state are unaffected.
+    #[serde(default)]
+    pub no_desktop: bool,
     /// Queues the agent serves, including temporary assignments.
     pub queues: Vec<String>,
     /// Queues the agent is temporarily assigned to, with the time each assignment ends.
@@ -249,4 +252,7 @@ pub struct Queue {
     pub agents_ready: u64,
     /// Agents signed in.
     pub agents_signed_in: u64,
+    /// Who is responsible for it.
+    #[serde(default)]
+    pub owner: Option<String>,
 }

@@ -18,6 +18,11 @@ pub struct SiteEdits {
     /// Validate and show the diff only.
     #[serde(default)]
     pub dry_run: bool,
+    /// Replay the last seven days' calls against the change, and return the result as `preview`. While that runs, the
+    /// request fails with SW0232, and must be repeated. A change that is applied after a preview on the same node, or
+    /// with one, stores it with its version.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preview: bool,
     /// Uploaded files, base64-encoded and keyed by the value that refers to them.
     #[serde(default)]
     pub attachments: BTreeMap<String, String>,

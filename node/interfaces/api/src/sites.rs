@@ -79,6 +79,11 @@ pub struct SiteUpload {
     /// Fail with 409 unless this version is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<u64>,
+    /// Replay the last seven days' calls against the change, and return the result as `preview`. While that runs, the
+    /// request fails with SW0232, and must be repeated. A change that is applied after a preview on the same node, or
+    /// with one, stores it with its version.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preview: bool,
 }
 
 /// Extensions with existing passwords to add to the active site configuration.
@@ -149,6 +154,9 @@ pub struct SiteChange {
     /// Configuration warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The predicted effect, if requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview: Option<crate::SitePreview>,
 }
 
 /// A password generated for an extension.
@@ -188,4 +196,7 @@ pub struct SiteVersion {
     /// If requested, the changes that the token may read, as lines `+ …`, `- …`, `~ …`. Secrets are hidden.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diff: Option<Vec<String>>,
+    /// The preview that its author saw, if any; only with `diff`, and for unscoped tokens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview: Option<crate::SitePreview>,
 }

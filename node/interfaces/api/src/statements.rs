@@ -62,6 +62,9 @@ pub struct Statement {
     pub sent_at: Option<Timestamp>,
     /// Values that have changed since it was sent.
     pub changes: Vec<StatementChange>,
+    /// The public key, in PEM, that verifies the files of a report with `sign`.
+    #[serde(default)]
+    pub signing_key: String,
 }
 
 /// A metric on a statement.

@@ -53,6 +53,7 @@ impl Cti {
     }
 
     fn open_session(self: &Arc<Self>, connection: &mut Connection, principal: &Principal) -> Result<Session, ApiError> {
+        self.context.check_admin_access(principal, connection.remote.ip(), false)?;
         self.context.permit(principal, route(ops::events::OPERATION), &[])?;
         let slot = self.sessions.take(principal.name.clone());
         let slot = slot.ok_or_else(|| {

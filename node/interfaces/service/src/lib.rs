@@ -24,6 +24,7 @@ pub mod reverse_scan;
 pub mod search;
 pub mod security;
 pub mod site;
+pub mod site_preview;
 pub mod statistics;
 pub mod view;
 
@@ -76,6 +77,8 @@ pub trait NodeFacade: Send + Sync + 'static {
     fn import_leads(&self) -> ImportLeads;
     /// The engine's contact gate, used to explain its decisions.
     fn explain_task(&self) -> strowger_state::outbound::ExplainTask;
+    /// The replay of recorded calls against a site change.
+    fn preview_site(&self) -> strowger_state::site_preview::PreviewSite;
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
     fn rtp_ports_in_use(&self) -> u64;
@@ -223,6 +226,9 @@ pub struct NodeContext {
     pub certificates: Certificates,
     /// Fails the readiness check once shutdown begins.
     pub shutting_down: AtomicBool,
+    /// Set if the node file restricts where administrators connect from.
+    pub admin_access: OnceLock<strowger_platform::config::AdminAccess>,
+    pub site_previews: crate::site_preview::Previews,
     /// Set if the node file names no mail server.
     pub without_mail: AtomicBool,
     /// Cancelled to stop event subscribers and the listener.
@@ -374,6 +380,8 @@ impl NodeContext {
             certificates,
             archive: OnceLock::new(),
             shutting_down: AtomicBool::new(false),
+            admin_access: OnceLock::new(),
+            site_previews: crate::site_preview::Previews::default(),
             without_mail: AtomicBool::new(false),
             stop: CancellationToken::new(),
             backups: Arc::new(tokio::sync::Semaphore::new(1)),

@@ -111,6 +111,7 @@ impl DemoSite {
     pub(super) async fn apply(&self, api: &DemoClient, dir: &DemoDir) -> Result<(), OperatorError> {
         let attachments = self.attachments.iter();
         let upload = SiteUpload {
+            preview: false,
             file: self.file.clone(),
             text: self.text.clone(),
             attachments: attachments.map(|(name, bytes)| (name.clone(), STANDARD.encode(bytes))).collect(),

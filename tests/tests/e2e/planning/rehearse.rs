@@ -29,6 +29,24 @@ fn wait_times_reflect_talk_and_wrap_up_per_site() {
     assert_eq!(scenarios[1]["totals"]["asa_s"]["difference"]["value"], 10.0);
 }
 
+/// Reading a site also runs its flow tests.
+#[test]
+fn sample_sites_carry_their_calls() {
+    let sample = |name: &str| strowger_tests::doc_steps::page(&format!("examples/{name}.toml"));
+    let peak = format!("start,queue,talk_s,patience_s\n{}", "09:00:00,sales,5,999\n".repeat(125));
+    for (name, channels) in [("two-e1", 60), ("four-e1", 120)] {
+        let scenario = &Rehearsal::new(&sample(name), &peak).report("--runs 1")["scenarios"][0];
+        assert_eq!(outcomes(scenario), json!({"answered": channels, "blocked": 125 - channels}));
+    }
+    let clients = ["restaurant", "air-tickets", "water", "car-repair"];
+    let calls = format!("start,queue\n{}", clients.map(|client| format!("09:00:00,{client}\n")).concat());
+    let report = Rehearsal::new(&sample("service-platform"), &calls).report("--runs 1");
+    assert_eq!(
+        clients.map(|client| report["scenarios"][0]["queues"][client]["offered"]["value"].as_f64()),
+        [Some(1.0); 4]
+    );
+}
+
 #[test]
 fn callbacks_are_dialled_and_answered() {
     let scenario = &Rehearsal::new(SITE, BURST).report("--callback-percent 100")["scenarios"][0];
@@ -136,6 +154,22 @@ fn calls_survive_node_failure_but_not_trunk_or_quorum_loss() {
         assert_eq!(outcomes(scenario), json!({"dropped": 2, "blocked": 1, "answered": 1}), "{failure}");
     }
     assert_eq!(outcomes(&files.report("--chaos --runs 1")["scenarios"][4]), json!({"blocked": 4}));
+}
+
+#[test]
+fn a_partition_loses_arrivals_until_it_is_detected_and_a_slow_disk_none() {
+    // The first and the fourth call arrive at node 1.
+    let calls = "start,queue,talk_s\n09:00:00,sales,60\n09:00:01,support,1\n09:00:20,support,1\n09:00:40,support,1\n";
+    let files = Rehearsal::new(SITE, calls);
+    for (failure, expected) in [
+        ("partition:1@09:00:39+1m", json!({"answered": 3, "blocked": 1})),
+        ("partition:1@09:00:38+1m", json!({"answered": 4})),
+        ("disk:1@09:00:39+1m", json!({"answered": 4})),
+    ] {
+        let scenario = &files.report(&format!("--fail {failure}"))["scenarios"][1];
+        assert_eq!(outcomes(scenario), expected, "{failure}");
+        assert!(total(scenario, "failed_over") >= 1.0, "{failure}");
+    }
 }
 
 #[test]

@@ -58,6 +58,35 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
 }
 
 #[test]
+fn openssl_verifies_a_signed_statement() {
+    let statement = "\n[[client]]\nname = 'acme'\nmaintenance_per_month = '120.00'\n\
+        [[report]]\nname = 'bill'\ntype = 'statement'\nclient = 'acme'\ndirectory = 'bills'\nsign = true\n";
+    let mut cluster = Cluster::single_with("basic.toml", |dir| {
+        let path = dir.join("basic.toml");
+        std::fs::write(&path, std::fs::read_to_string(&path).expect("the fixture") + statement).expect("writable");
+    });
+    let costs = &cluster.api(1).get("/v1/clients/acme/statements/now").expect("a response").json["costs"];
+    assert_eq!([&costs[0]["per"], &costs[0]["sum"]], ["maintenance", "120.00"]);
+    let key = cluster.dir().join("key.pem");
+    std::fs::write(&key, cluster.command(&["statement", "key", "acme"]).1).expect("writable");
+    cluster.kill(1);
+    let later = UtcTime::now().plus(32 * 86_400);
+    let clock = FakeClock::starting_at(&cluster.dir(), later).environment();
+    cluster.restart_with(1, &Vec::from_iter(clock.iter().map(|(key, value)| (key.as_str(), value.as_str()))));
+    let signature = eventually(DEADLINE, "the statement is signed", || {
+        cluster.command(&["clock", "confirm", &later.date()]);
+        let files = std::fs::read_dir(cluster.dir().join("n1/data/reports/bills")).ok()?;
+        files.flatten().map(|file| file.path()).find(|path| path.to_string_lossy().ends_with(".xlsx.sig"))
+    });
+    let verifies = |file: &std::path::Path| {
+        let mut openssl = std::process::Command::new("openssl");
+        openssl.args(["pkeyutl", "-verify", "-rawin", "-pubin", "-inkey"]).arg(&key).arg("-in").arg(file);
+        strowger_tests::binaries::run(openssl.arg("-sigfile").arg(&signature)).0 == 0
+    };
+    assert_eq!([verifies(&signature.with_extension("")), verifies(&key)], [true, false]);
+}
+
+#[test]
 fn saved_report_runs_for_its_period_and_stores_no_personal_data() {
     let mut cluster = Cluster::single_with("basic.toml", |dir| {
         let path = dir.join("basic.toml");

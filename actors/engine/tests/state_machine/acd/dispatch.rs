@@ -521,6 +521,18 @@ fn route_wait_ends_by_command_or_timeout() {
 }
 
 #[test]
+fn scores_choose_among_the_ready_agents() {
+    let mut world = contact_centre(&["amy", "bob"], |site| support(site).route_wait_ms = 3_000);
+    // The reference dispatcher knows only the queue's strategy.
+    world.check_every = 0;
+    for expected in ["bob", "amy"] {
+        let call = world.call("anonymous", "4008");
+        assert_eq!(world.act(Action::RankAgents { call, agents: vec![agent("nobody"), agent("bob")] }), Reply::Done);
+        assert_eq!(world.offered_to(call).map(|offered| offered.to_string()).as_deref(), Some(expected));
+    }
+}
+
+#[test]
 fn per_agent_wrap_up_can_be_extended_by_command_or_feature_code() {
     let mut world = World::with_site({
         let mut site = site();

@@ -9,6 +9,7 @@ use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
 use super::{Engine, Event, EventQueue};
 use crate::RehearseOptions;
 use crate::ivr::take_dtmf;
+use crate::recorded_call::RecordedCall;
 use crate::routes::Route;
 use crate::site::ModelSite;
 use crate::traffic::{Caller, KeyedRng};
@@ -31,6 +32,7 @@ pub struct Party<'r> {
     pub transfer_to: &'r str,
     /// The caller's index in the run, and the number of earlier attempts.
     pub attempt: (usize, u64),
+    pub recorded: Option<&'r RecordedCall>,
 }
 
 /// The call phase from the caller's perspective.
@@ -80,6 +82,8 @@ pub struct LiveCall<'r> {
     /// When the caller's patience expires. It is measured from the first wait, and an overflow does not reset it.
     abandons_at: Option<u64>,
     dtmf_left: &'r str,
+    /// A bit for each recorded input that has been replayed.
+    used_inputs: u64,
 }
 
 impl<'r> LiveCall<'r> {
@@ -93,6 +97,7 @@ impl<'r> LiveCall<'r> {
             last_scheduled_leg: LegId::default(),
             abandons_at: None,
             dtmf_left: party.dtmf,
+            used_inputs: 0,
         }
     }
 
@@ -203,7 +208,13 @@ impl<'r> LiveCall<'r> {
         let prompt_end = now + model.audio_ms.get(&ivr.prompt).copied().unwrap_or(ANNOUNCEMENT_MS);
         let expects_dtmf =
             matches!(expected, ExpectedInput::Digit | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_));
-        let answer = match (take_dtmf(&mut self.dtmf_left, &expected), caller.unqueued_ms) {
+        let known = match self.party.recorded {
+            Some(recorded) => recorded
+                .answer(&model.site, &ivr.run, &expected, &mut self.used_inputs)
+                .filter(|answer| *answer != IvrInput::NoInput || caller.unqueued_ms.is_none()),
+            None => take_dtmf(&mut self.dtmf_left, &expected),
+        };
+        let answer = match (known, caller.unqueued_ms) {
             (Some(answer), _) => answer,
             (None, Some(length)) if expects_dtmf || ivr.bot.is_some() => {
                 return (now.max(caller.at + length), None);

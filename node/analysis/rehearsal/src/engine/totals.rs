@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use strowger_model::call::cdr::CdrRow;
-use strowger_model::call::{Cause, Disposition};
+use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::ids::{CampaignName, QueueName};
+use strowger_model::site::preview::VariantResult;
 use strowger_model::statistics::counters::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 use strowger_state::State;
@@ -40,6 +41,16 @@ impl Outcome {
         (Self::Dropped, "dropped", "Dropped by a failure"),
         (Self::Unfinished, "unfinished", "Unfinished"),
     ];
+
+    /// Where a call ended that reached no queue, phone or voicemail box.
+    pub(super) fn as_destination(self) -> &'static str {
+        match self {
+            Self::Ivr => "hang-up in the IVR",
+            Self::Closed => "closed announcement",
+            Self::Blocked => "no free channel",
+            _ => "rejected",
+        }
+    }
 
     pub(super) fn from_cdr(cdr: &CdrRow) -> Self {
         let last_script = cdr.menus.last().filter(|visit| visit.to == Some(cdr.ended_at) && cdr.queue.is_none());
@@ -94,6 +105,9 @@ pub struct Run {
     pub chats: u64,
     /// The sum of all queues' chats.
     pub chat_queues: StatsCounters,
+    /// In a preview, where each call ended up, by its index.
+    pub destinations: BTreeMap<usize, String>,
+    pub variants: BTreeMap<(String, String), VariantResult>,
 }
 
 impl Run {
@@ -111,6 +125,22 @@ impl Run {
             self.queued += 1;
             self.delayed += u64::from(cdr.wait_reason.is_some() || !cdr.exits.is_empty());
             self.wait_ms += cdr.total_wait_ms();
+        }
+    }
+
+    pub(super) fn trace(&mut self, index: usize, cdr: &CdrRow) {
+        self.destinations.insert(index, destination(cdr));
+        for mark in &cdr.canaries {
+            let variant = self.variants.entry((mark.name.clone(), mark.script.to_string())).or_insert_with_key(
+                |(canary, script)| VariantResult {
+                    canary: canary.clone(),
+                    script: script.clone(),
+                    ..VariantResult::default()
+                },
+            );
+            variant.calls += 1;
+            variant.answered += u64::from(cdr.first_answered_at().is_some());
+            variant.abandoned += u64::from(cdr.disposition == Disposition::Abandoned);
         }
     }
 
@@ -138,6 +168,31 @@ impl Run {
                 self.chat_queues.add(&row.counters);
             }
         }
+    }
+}
+
+/// Where routing took a call, before any transfer. A caller who abandons a queue has still reached it.
+fn destination(cdr: &CdrRow) -> String {
+    let is_final = |_: &&QueueName| {
+        cdr.disposition != Disposition::Overflowed
+            && cdr.exits.last().is_none_or(|exit| Some(exit.at.before(exit.waited_ms)) != cdr.queued_at)
+    };
+    let queue =
+        cdr.transferred_periods().find_map(|period| period.queue.as_ref()).or(cdr.queue.as_ref().filter(is_final));
+    let last = cdr.menus.last().filter(|session| session.to == Some(cdr.ended_at));
+    let phone = cdr.legs.iter().find_map(|leg| match &leg.role {
+        LegRole::Extension(extension) => Some(format!("extension:{extension}")),
+        // The caller may have entered the number.
+        LegRole::Trunk(..) => Some("external number".to_owned()),
+        LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
+    });
+    match (queue, last, phone) {
+        (Some(queue), ..) => format!("queue:{queue}"),
+        (_, Some(last), _) if !last.script.is_ivr() => last.script.to_string(),
+        (_, _, Some(phone)) => phone,
+        (_, Some(_), _) if cdr.cause != Cause::CLOSED => Outcome::Ivr.as_destination().to_owned(),
+        _ if cdr.answered_at.is_some() => "conference or feature".to_owned(),
+        _ => Outcome::from_cdr(cdr).as_destination().to_owned(),
     }
 }
 

@@ -26,11 +26,18 @@ pub(super) async fn render_files(
     for format in StatementFileFormat::ALL {
         let statement_copy = statement.clone();
         let write = move |_: &NodeContext, path: &std::path::Path| statement_copy.write(format, audience, path);
-        files.push(RenderedFile {
-            temp: export_with(Arc::clone(context), write).await?,
-            name: format!("{} {}.{}", report_run.name, report_run.period(), format.as_str()),
-            media_type: format.content_type(),
-        });
+        let temp = export_with(Arc::clone(context), write).await?;
+        let (path, name) =
+            (temp.path().to_owned(), format!("{} {}.{}", report_run.name, report_run.period(), format.as_str()));
+        files.push(RenderedFile { temp, name: name.clone(), media_type: format.content_type() });
+        if report_run.spec.is_signed {
+            let sign = move |context: &NodeContext, to: &std::path::Path| {
+                let signature = std::fs::read(path).map(|file| statements::signature::sign(&context.vault, &file));
+                signature.and_then(|signature| std::fs::write(to, signature)).map_err(|error| error.to_string())
+            };
+            let temp = export_with(Arc::clone(context), sign).await?;
+            files.push(RenderedFile { temp, name: format!("{name}.sig"), media_type: "application/octet-stream" });
+        }
     }
     Ok(files)
 }

@@ -173,6 +173,7 @@ pub(super) fn unit_label(per: &PricedUnit, language: Language) -> String {
         PricedUnit::AgentlessMinute => ["agentless minutes", "自动外呼（分钟）"],
         PricedUnit::Survey => ["completed surveys", "完成问卷（份）"],
         PricedUnit::AgentHour => ["agent hours", "坐席工时（小时）"],
+        PricedUnit::Maintenance => ["maintenance", "维护费"],
         PricedUnit::Month => ["monthly fee", "月费"],
         PricedUnit::AgentMinute => ["agent minutes, including wrap-up", "坐席工时（分钟，含话后整理）"],
         PricedUnit::InboundMinute => ["toll-free inbound minutes", "被叫付费呼入（分钟）"],

@@ -10,6 +10,7 @@ mod labels;
 mod page;
 mod quality;
 mod sheet;
+pub mod signature;
 mod view;
 
 use std::path::Path;

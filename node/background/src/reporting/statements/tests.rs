@@ -110,6 +110,7 @@ fn fixture() -> (MemoryRows, BillingMonth) {
             text: String::new(),
             ownership_history: Arc::default(),
             delegated_routes: [].into(),
+            preview: None,
         };
         let key = (Table::Site, site_key(&"t".into(), version));
         rows.0.insert(key, encode_row(&row));
@@ -298,6 +299,7 @@ fn billing_month_uses_the_site_time_zone() {
         text: String::new(),
         ownership_history: Arc::default(),
         delegated_routes: [].into(),
+        preview: None,
     };
     state.sites.insert(Arc::new(row));
     let now = TimeMs(1_793_462_400_000);

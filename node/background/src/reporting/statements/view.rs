@@ -204,7 +204,7 @@ fn charge_line(
         price: format_amount(charge.price),
         sum: format_amount(charge.amount()),
         calls: match &charge.per {
-            PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
+            PricedUnit::Month | PricedUnit::TrunkRental(_) | PricedUnit::Maintenance => None,
             PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => calls(Stat::Calls, None),
             PricedUnit::Dial => calls(Stat::Dialled, None),
             PricedUnit::AgentlessMinute => calls(Stat::Agentless, None),

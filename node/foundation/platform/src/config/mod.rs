@@ -74,6 +74,8 @@ pub struct NodeConfig {
     /// BGP peers and the address hook.
     pub routing: routing::RoutingConfig,
     pub listen: ListenConfig,
+    /// `None` if administrators may connect from anywhere.
+    pub admin: Option<AdminAccess>,
     pub limits: LimitsConfig,
     pub log: LogConfig,
     /// The SMTP server for voicemail-to-e-mail, if there is one.
@@ -133,6 +135,13 @@ pub struct TlsFiles {
     /// The leaf certificate, followed by any intermediates.
     pub certificate: PathBuf,
     pub key: PathBuf,
+}
+
+/// Limits administrators to loopback and to client certificates.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdminAccess {
+    /// The CAs of those certificates; empty for loopback only.
+    pub authorities: Vec<CertificateDer<'static>>,
 }
 
 /// Rate limits for incoming SIP traffic.
@@ -282,6 +291,7 @@ fn read(
     let routing = routing::read(&mut node, hook, dir)?;
     node.finish()?;
     let mut listen = section("listen")?;
+    let admin = section("admin")?;
     let mut limits = section("limits")?;
     let mut log = section("log")?;
     let mut mail = section("mail")?;
@@ -302,6 +312,7 @@ fn read(
         tts_command,
         routing,
         listen: read_listen(&mut listen)?,
+        admin: read_admin(admin, dir)?,
         limits: read_limits(&mut limits)?,
         log: read_log(&mut log, dir)?,
         mail: read_mail(&mut mail, dir)?,
@@ -321,6 +332,17 @@ fn read(
     backup.finish()?;
     proxy.finish()?;
     Ok(config)
+}
+
+fn read_admin(mut section: Section<'_, '_>, dir: &Path) -> Result<Option<AdminAccess>, OperatorError> {
+    let (is_restricted, file) =
+        (section.flag("restricted")?.unwrap_or(false), outbound::text(&mut section, "ca_file")?);
+    section.finish()?;
+    if let Some(file) = file.as_ref().filter(|_| !is_restricted) {
+        return Err(outbound::invalid(file, "`ca_file` has no effect without `restricted`", "add restricted = true"));
+    }
+    let authorities = file.map(|file| outbound::read_ca_file(&file, dir)).transpose()?.unwrap_or_default();
+    Ok(is_restricted.then_some(AdminAccess { authorities }))
 }
 
 fn read_zone(node: &mut Section<'_, '_>) -> Result<Option<String>, OperatorError> {

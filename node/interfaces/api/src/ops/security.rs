@@ -142,25 +142,28 @@ operations! {
     ///
     /// The SCIM operations follow RFC 7644, also in their errors. They store `userName`, `externalId` and `active`, and
     /// ignore other attributes. See [single sign-on](../../operations/single-sign-on.md).
-    scim_list(): GET "/v1/scim/Users" query(ScimQuery) -> _,
+    scim_list(): GET "/scim/v2/Users" query(ScimQuery) -> _,
         "user list" [No, No, No], Standard + Unlisted, ui [Hidden];
     /// SCIM 2.0: creates a user who logs in with single sign-on.
-    scim_create(): POST "/v1/scim/Users" body(JsonObject) -> _,
+    scim_create(): POST "/scim/v2/Users" body(JsonObject) -> _,
         "user add" [No, No, No], Standard + Unlisted, ui [Hidden];
     /// SCIM 2.0: returns a user.
-    scim_show(id): GET "/v1/scim/Users/{id}" -> _,
+    scim_show(id): GET "/scim/v2/Users/{id}" -> _,
         "user show" [No, No, No], Standard + Unlisted, ui [Hidden];
     /// SCIM 2.0: replaces a user's attributes.
-    scim_replace(id): PUT "/v1/scim/Users/{id}" body(JsonObject) -> _,
+    scim_replace(id): PUT "/scim/v2/Users/{id}" body(JsonObject) -> _,
         "user set" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
     /// SCIM 2.0: changes a user's attributes. A deactivated user is logged out at once.
-    scim_patch(id): PATCH "/v1/scim/Users/{id}" body(JsonObject) -> _,
+    scim_patch(id): PATCH "/scim/v2/Users/{id}" body(JsonObject) -> _,
         "user set" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
     /// SCIM 2.0: removes a user.
-    scim_remove(id): DELETE "/v1/scim/Users/{id}" -> _,
+    scim_remove(id): DELETE "/scim/v2/Users/{id}" -> _,
         "user remove" [No, No, No], Standard + Essential + Unlisted, ui [Hidden];
     /// SCIM 2.0: describes the supported features.
-    scim_config(): GET "/v1/scim/ServiceProviderConfig" -> _,
+    scim_config(): GET "/scim/v2/ServiceProviderConfig" -> _,
+        "user list" [No, No, No], Standard + Unlisted, ui [Hidden];
+    /// SCIM 2.0: describes the stored attributes.
+    scim_schemas(): GET "/scim/v2/Schemas" -> _,
         "user list" [No, No, No], Standard + Unlisted, ui [Hidden];
     /// Exports the audit log with its hash chain, oldest first.
     ///

@@ -133,7 +133,7 @@ impl Services {
         });
         let action = match target {
             Some(to) => Some(Action::CallRedirect { call, to }),
-            None => is_held.then_some(Action::CallDistribute { call }),
+            None => is_held.then_some(Action::CallDistribute { call, scores: Default::default() }),
         };
         if let Some(action) = action {
             self.session.command(action).await?;

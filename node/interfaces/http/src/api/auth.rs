@@ -22,7 +22,7 @@ use strowger_service::security::principal::{AuditedAction, Principal, unauthoriz
 
 use super::consistency::StaleRead;
 use super::idempotency;
-use super::listen::{ConnectionAuth, Peer};
+use super::listen::{ClientCertified, ConnectionAuth, Peer};
 use super::security::login;
 
 /// Middleware that authenticates and authorises a request, and masks its response.
@@ -70,6 +70,10 @@ pub async fn authorize(
         let what = if is_missing { "missing access token" } else { "invalid, expired or revoked token" };
         return login::challenge(&request, unauthorized(what));
     };
+    let has_certificate = request.extensions().get::<ClientCertified>().is_some();
+    if let Err(error) = context.check_admin_access(&principal, peer.0.ip(), has_certificate) {
+        return error.into_response();
+    }
     // Every response is masked here, including errors, which may echo the request.
     let mask = match requested_privacy(request.uri()) {
         PrivacyLevel::Full => principal.mask.clone(),

@@ -195,7 +195,12 @@ fn translate_action(reader: &Reader, action: api::Action) -> Result<Action, ApiE
             Action::Park { call: parse_call_id(call)?, slot, by: by.map(Extension::from) }
         }
         api::Action::AgentWrapUp { agent } => Action::StartWrapUp { agent: AgentId::from(agent) },
-        api::Action::CallDistribute { call } => Action::Distribute { call: parse_call_id(call)? },
+        api::Action::CallDistribute { call, scores } if scores.is_empty() => {
+            Action::Distribute { call: parse_call_id(call)? }
+        }
+        api::Action::CallDistribute { call, scores } => {
+            Action::RankAgents { call: parse_call_id(call)?, agents: ranked(scores)? }
+        }
         api::Action::AgentExtendWrapUp { agent, by_s } => {
             Action::ExtendWrapUp { agent: AgentId::from(agent), by_ms: by_s.saturating_mul(1_000) }
         }
@@ -330,4 +335,19 @@ fn monitoring_mode(name: Option<&str>) -> Result<MonitorMode, ApiError> {
         let what = format!("invalid monitoring mode \"{name}\"");
         ApiError::invalid_choice(what, &MonitorMode::ALL.map(MonitorMode::as_str))
     })
+}
+
+/// The agents by descending score.
+fn ranked(scores: std::collections::BTreeMap<String, f64>) -> Result<Vec<AgentId>, ApiError> {
+    const SCORES_MAX: usize = 200;
+    const ID_BYTES_MAX: usize = 256;
+    if scores.len() > SCORES_MAX || scores.keys().any(|agent| agent.len() > ID_BYTES_MAX) {
+        return Err(ApiError::bad_request(
+            "`scores` is too long",
+            &format!("send the ids of at most {SCORES_MAX} agents"),
+        ));
+    }
+    let mut scores = Vec::from_iter(scores);
+    scores.sort_by(|(_, left), (_, right)| right.total_cmp(left));
+    Ok(scores.into_iter().map(|(agent, _)| agent.into()).collect())
 }

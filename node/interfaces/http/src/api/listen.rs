@@ -28,6 +28,8 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
+use rustls::server::WebPkiClientVerifier;
 use socket2::{SockRef, TcpKeepalive};
 use strowger_platform::certificate::Certificate;
 use strowger_platform::fd_limit;
@@ -61,6 +63,10 @@ pub enum ListenError {
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
 
+/// Marks the requests of a connection whose client certificate was verified.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientCertified;
+
 /// A bound socket that is not accepting yet.
 pub struct ApiListener {
     listener: TcpListener,
@@ -74,11 +80,15 @@ pub struct ApiListener {
 pub struct ConnectionBudget(Arc<OnceLock<Mutex<SlotTable>>>);
 
 impl ApiListener {
-    /// Binds `address`. On loopback no certificate is used.
-    pub async fn bind(address: SocketAddr, certificate: Option<Arc<Certificate>>) -> Result<Self, ListenError> {
+    /// Binds `address`. On loopback no certificate is used. Clients may present one from `client_cas`.
+    pub async fn bind(
+        address: SocketAddr,
+        certificate: Option<Arc<Certificate>>,
+        client_cas: &[CertificateDer<'static>],
+    ) -> Result<Self, ListenError> {
         let acceptor = match certificate {
             _ if address.ip().is_loopback() => None,
-            Some(certificate) => Some(acceptor(certificate)?),
+            Some(certificate) => Some(acceptor(certificate, client_cas)?),
             None => return Err(ListenError::NoCertificate(address)),
         };
         let bound = TcpListener::bind(address).await;
@@ -100,7 +110,7 @@ impl ApiListener {
         socket.bind(address)?;
         Ok(Self {
             listener: socket.listen(1_024)?,
-            acceptor: Some(acceptor(certificate).map_err(io::Error::other)?),
+            acceptor: Some(acceptor(certificate, &[]).map_err(io::Error::other)?),
             limits: ListenerLimits::default(),
             budget,
         })
@@ -123,11 +133,22 @@ impl ApiListener {
     }
 }
 
-fn acceptor(certificate: Arc<Certificate>) -> Result<TlsAcceptor, rustls::Error> {
+fn acceptor(
+    certificate: Arc<Certificate>,
+    client_cas: &[CertificateDer<'static>],
+) -> Result<TlsAcceptor, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let mut roots = rustls::RootCertStore::empty();
+    client_cas.iter().try_for_each(|ca| roots.add(ca.clone()))?;
+    let verifier = if roots.is_empty() {
+        WebPkiClientVerifier::no_client_auth()
+    } else {
+        let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
+        builder.allow_unauthenticated().build().map_err(|error| rustls::Error::General(error.to_string()))?
+    };
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
+        .with_client_cert_verifier(verifier)
         .with_cert_resolver(certificate);
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(TlsAcceptor::from(Arc::new(config)))
@@ -338,6 +359,7 @@ impl ConnectionServer {
         let Some(inner) = self.handshake(stream).await else {
             return;
         };
+        let is_certified = matches!(&inner, Either::Right(tls) if tls.get_ref().1.peer_certificates().is_some());
         let auth = slot.auth.clone();
         let slot = ConnectionSlot(Arc::new(Mutex::new(Some(slot))));
         let stream = Stream { inner, _slot: slot.clone() };
@@ -351,6 +373,9 @@ impl ConnectionServer {
             request.extensions_mut().insert(ConnectInfo(peer.0));
             request.extensions_mut().insert(auth.clone());
             request.extensions_mut().insert(slot.clone());
+            if is_certified {
+                request.extensions_mut().insert(ClientCertified);
+            }
             auth.clone().track_request(router.call(request))
         });
         let mut http = http1::Builder::new();
@@ -457,7 +482,7 @@ mod tests {
     impl TestServer {
         async fn new(listener_limits: ListenerLimits, app: Router) -> Self {
             let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
-            let mut listener = ApiListener::bind(any_port, None).await.expect("a free port");
+            let mut listener = ApiListener::bind(any_port, None, &[]).await.expect("a free port");
             listener.limits = listener_limits;
             let address = listener.listener.local_addr().expect("bound");
             let stop = CancellationToken::new();

@@ -22,6 +22,7 @@ mod embed;
 mod fax;
 mod idempotency;
 pub mod in_process;
+mod invariants;
 mod ivr;
 mod languages;
 mod listen;
@@ -50,18 +51,14 @@ mod web;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use strowger_cluster::ticker;
 use strowger_model::ids::NodeId;
-use strowger_platform::operator_error::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum;
 use strowger_service::operations::open_alarms as alarms;
 use strowger_supervisor::task;
 
 use self::router::router;
-use crate::limits;
 
 pub use self::listen::ListenError;
 
@@ -73,13 +70,14 @@ pub async fn serve(
     address: SocketAddr,
 ) -> Result<tokio::task::JoinHandle<()>, ListenError> {
     let certificate = context.certificates.https.clone();
-    let listener = listen::ApiListener::bind(address, certificate).await?;
+    let client_cas = context.admin_access.get().map_or(&[][..], |access| &access.authorities);
+    let listener = listen::ApiListener::bind(address, certificate, client_cas).await?;
     let budget = listener.budget.clone();
     context.spawn("web", move |context| web::run(context, budget.clone()));
     let server = listener.serve(router(Arc::clone(context)), context.stop.clone());
     if !address.ip().is_loopback() {
         let loopback = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port());
-        match listen::ApiListener::bind(loopback, None).await {
+        match listen::ApiListener::bind(loopback, None, &[]).await {
             Ok(loopback) => {
                 task::spawn(loopback.serve(router(Arc::clone(context)), context.stop.clone()));
             }
@@ -89,7 +87,7 @@ pub async fn serve(
     context.spawn("clock-offsets", |context| {
         strowger_platform::clock::watch_skew(NodeId(context.cluster.node()), context.alarms.clone())
     });
-    context.spawn("invariants", watch_invariants);
+    context.spawn("invariants", invariants::watch);
     context.spawn("alarms", alarms::log_transitions);
     context.spawn("joining-nodes", alarms::watch_unstarted_nodes);
     context.spawn("quorum", quorum::watch);
@@ -108,37 +106,4 @@ pub async fn serve(
         )
     });
     Ok(task::spawn(server))
-}
-
-/// Checks the invariants of the committed state after a change, at most once per second. `apply` waits meanwhile, so a
-/// larger state is checked less often, and a very large one only has its statistics counters checked.
-async fn watch_invariants(context: Arc<NodeContext>) {
-    let mut interval = ticker::aligned_interval(limits::CHECK_INTERVAL);
-    let (mut checked_index, mut skipped_ticks) = (0, 0);
-    loop {
-        for _ in 0..=std::mem::take(&mut skipped_ticks) {
-            interval.tick().await;
-        }
-        context.until(|state| state.meta.index != checked_index).await;
-        let mut violations = {
-            let state = context.state.read();
-            checked_index = state.meta.index;
-            let rows = state.calls.len() + state.agents.len() + state.conversations.len();
-            if rows <= limits::FULL_CHECK_ROWS_MAX {
-                skipped_ticks = rows / limits::CHECKED_ROWS_PER_SECOND;
-                state.check_invariants()
-            } else {
-                state.check_stats()
-            }
-        };
-        violations.truncate(limits::VIOLATIONS_REPORTED_MAX);
-        if !violations.is_empty() {
-            context.failed_invariant_checks.fetch_add(1, Ordering::Relaxed);
-        }
-        let mut reported = context.invariant_violations.lock();
-        for violation in violations.iter().filter(|violation| !reported.contains(violation)) {
-            tracing::error!(code = code::INVARIANT, violation, "invariant violated");
-        }
-        *reported = violations;
-    }
 }

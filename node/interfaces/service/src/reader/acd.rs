@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::body::Bytes;
+use strowger_actors::host::ActorHost;
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_analytics::statistics::channels::dashboard_sources;
 use strowger_api as api;
@@ -80,6 +81,9 @@ impl Reader {
             return None;
         }
         let mut agent = view::acd::agent(state, row);
+        let lacks_desktop =
+            |host: &std::sync::Arc<ActorHost>| host.context.lacks_desktop(&(row.tenant.clone(), row.id.clone()));
+        agent.no_desktop = row.signed_in && self.context.facade.actors().is_some_and(lacks_desktop);
         if let Some(call) = state.current_call_of(row) {
             if self.scope.is_unrestricted() || self.scope.has_call(state, call) {
                 agent.with = self.scope.withheld_in_call(call).redact(agent.with.take());

@@ -87,8 +87,9 @@ impl Reader {
         let position = {
             let state = self.state();
             let changed = changed_agents(&state, live);
+            // Desktop presence and phone status change without a write.
             let may_drift =
-                |row: &AgentRow| row.reported_state == AgentState::NoPhone || state.current_call_of(row).is_some();
+                |row: &AgentRow| row.reported_state != AgentState::SignedOut || state.current_call_of(row).is_some();
             for key in live.stale_keys(&state, &state.agents, changed, may_drift) {
                 let row = state.agents.get(&key);
                 let agent = row.and_then(|row| self.visible_agent(&state, row));

@@ -198,6 +198,22 @@ impl NodeContext {
         is_admin.then(|| admin(renewals))
     }
 
+    /// Refuses an administrator whose connection the node file does not admit.
+    pub fn check_admin_access(
+        &self,
+        principal: &Principal,
+        source: std::net::IpAddr,
+        has_certificate: bool,
+    ) -> Result<(), ApiError> {
+        let is_trusted = has_certificate || source.to_canonical().is_loopback();
+        if principal.role != Role::Admin || is_trusted || self.admin_access.get().is_none() {
+            return Ok(());
+        }
+        let mut denial = self.forbid(principal, &format!("may not be used from {source} without a client certificate"));
+        "run the command on a node, or pass --client-cert; see [admin] in the node file".clone_into(&mut denial.0.next);
+        Err(denial)
+    }
+
     /// The principal of an author's token; `None` if it is no longer valid.
     pub fn principal_for(&self, author: Author) -> Option<Principal> {
         let now = self.now();

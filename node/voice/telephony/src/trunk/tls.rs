@@ -260,6 +260,7 @@ mod tests {
         state.sites.insert(Arc::new(SiteRow {
             ownership_history: Arc::default(),
             delegated_routes: [].into(),
+            preview: None,
             version: 2,
             applied_at: TimeMs(0),
             site: Arc::new(corrected),

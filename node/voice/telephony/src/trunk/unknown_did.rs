@@ -89,6 +89,7 @@ mod tests {
         state.sites.insert(Arc::new(SiteRow {
             ownership_history: Arc::default(),
             delegated_routes: [].into(),
+            preview: None,
             version,
             applied_at: TimeMs(0),
             site: Arc::new(read.expect("valid").site),

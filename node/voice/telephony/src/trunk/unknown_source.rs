@@ -116,6 +116,7 @@ mod tests {
         state.sites.insert(Arc::new(SiteRow {
             ownership_history: Arc::default(),
             delegated_routes: [].into(),
+            preview: None,
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(site(sources)),

@@ -120,7 +120,7 @@ fn groups_decide_access_until_scim_deactivates(cluster: &Cluster, provider: &mut
 
     let (mut kim, _) = log_in("staff");
     kim.wait_for_session(&node2, Some("kim@example.com"));
-    let found = cluster.api(1).get("/v1/scim/Users?filter=userName+eq+%22kim@example.com%22").expect("a response").json;
+    let found = cluster.api(1).get("/scim/v2/Users?filter=userName+eq+%22kim@example.com%22").expect("a response").json;
     let url = format!("{node1}{}", found["Resources"][0]["meta"]["location"].as_str().expect("a location"));
     let bearer = format!("Bearer {}", cli(cluster, "token add --role admin --name scim"));
     let headers = [("authorization", bearer.as_str()), ("content-type", "application/scim+json")];
@@ -140,6 +140,9 @@ fn groups_decide_access_until_scim_deactivates(cluster: &Cluster, provider: &mut
     assert!(log.contains("single sign-on"), "{log}");
     assert_eq!([verify(&log, &["--contains", head]), verify(&log.replace("kim@", "tim@"), &[])], [0, 1]);
     assert_eq!(verify(&lines[..3].join("\n"), &["--contains", head]), 1);
-    lines.remove(2);
+    let mut stripped: serde_json::Value = serde_json::from_str(lines[lines.len() - 2]).expect("JSON");
+    stripped["hash"] = json!(null);
+    assert_eq!(verify(&format!("{stripped}\n{}", lines[lines.len() - 1]), &[]), 1);
+    lines.remove(lines.len() - 2);
     assert_eq!(verify(&lines.join("\n"), &[]), 1);
 }

@@ -48,6 +48,7 @@ routes! {
     scim_patch => scim::patch,
     scim_remove => scim::remove,
     scim_config => scim::config,
+    scim_schemas => scim::schemas,
     audit_export => audit::export,
     audit => audit::list,
     audit_findings => audit_findings::list,

@@ -139,11 +139,15 @@ pub async fn list(reader: Reader, Query(query): Query<ScimQuery>) -> Outcome {
     let start = query.start_index.map_or(1, |index| usize::try_from(index).unwrap_or(1).max(1));
     let count = query.count.map_or(PAGE_MAX, |count| usize::try_from(count).unwrap_or(0).min(PAGE_MAX));
     let page = Vec::from_iter(users.iter().skip(start - 1).take(count).map(resource));
+    Ok(list_response(&page, start, users.len()))
+}
+
+fn list_response(page: &[Value], start: usize, total: usize) -> Response {
     let body = json!({
         "schemas": [format!("{MESSAGES}:ListResponse")],
-        "totalResults": users.len(), "startIndex": start, "itemsPerPage": page.len(), "Resources": page,
+        "totalResults": total, "startIndex": start, "itemsPerPage": page.len(), "Resources": page,
     });
-    Ok(respond(StatusCode::OK, body))
+    respond(StatusCode::OK, body)
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Outcome {
@@ -252,4 +256,17 @@ pub async fn config() -> Response {
         "authenticationSchemes": [{"type": "oauthbearertoken", "name": "Bearer token", "description": "An admin token."}],
     });
     respond(StatusCode::OK, body)
+}
+
+/// Entra ID requests this when its configuration is saved.
+pub async fn schemas() -> Response {
+    let attributes =
+        [("userName", "string", "server"), ("active", "boolean", "none")].map(|(name, kind, uniqueness)| {
+            json!({
+                "name": name, "type": kind, "multiValued": false, "required": name == "userName", "caseExact": false,
+                "mutability": "readWrite", "returned": "default", "uniqueness": uniqueness,
+            })
+        });
+    let user = json!({"schemas": [format!("{SCHEMAS}:Schema")], "id": format!("{SCHEMAS}:User"), "name": "User", "attributes": attributes});
+    list_response(&[user], 1, 1)
 }

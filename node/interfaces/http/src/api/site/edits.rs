@@ -136,6 +136,7 @@ async fn try_edit(context: &Arc<NodeContext>, row: &SiteRow, request: &api::Site
         attachments: request.attachments.clone(),
         dry_run: request.dry_run,
         base: None,
+        preview: request.preview,
     };
     let mut edits = request.edits.clone();
     editor.confine_uploads(&mut edits, &mut upload.attachments);
@@ -164,6 +165,7 @@ async fn try_edit(context: &Arc<NodeContext>, row: &SiteRow, request: &api::Site
         file: FILE.to_owned(),
         base: row.version,
         dry_run: request.dry_run,
+        preview: request.preview,
         missing_secrets,
         is_edit: true,
     };

@@ -10,7 +10,7 @@ use strowger_api::ops::SiteHistoryQuery;
 use strowger_model::encoding::decode_row;
 use strowger_model::keys::site_key;
 use strowger_model::ports::{RowsRead, Table};
-use strowger_model::scan::scan_all;
+use strowger_model::scan::{bisect, scan_all};
 use strowger_model::security::access::{AuditRow, Role};
 use strowger_model::security::ownership::NameKind;
 use strowger_model::site::row::SiteRow;
@@ -134,8 +134,12 @@ impl History<'_> {
     async fn describe(&self, version: Arc<Version>, base: Option<Arc<Version>>) -> Result<api::SiteVersion, ApiError> {
         let (context, active) = (Arc::clone(self.context), self.active.version);
         let (with_diff, is_admin) = (self.with_diff, self.editor.is_admin);
+        let scope = Some(Principal::current()?.scope).filter(|scope| with_diff && scope.is_unrestricted());
         let (mut site_version, entry) = read_blocking(self.context, move |rows| {
             let mut site_version = versions::version_view(&version.row, active, false);
+            let preview = version.row.preview.as_ref().zip(scope);
+            site_version.preview =
+                preview.map(|(preview, scope)| strowger_service::site_preview::view(rows, &scope, preview));
             let empty = Settings::default();
             let old = base.as_ref().map_or(Some(&empty), |base| base.settings.as_ref());
             if with_diff && let Some((old, new)) = old.zip(version.settings.as_ref()) {
@@ -158,18 +162,9 @@ impl History<'_> {
 
 /// Finds the audit entry that was committed with a version. The audit log is in time order, so a binary search is used.
 fn audit_entry(rows: &dyn RowsRead, version: &SiteRow) -> Option<AuditRow> {
-    // Entries up to `low` are older than the version, and those above `high` are not.
-    let (mut low, mut high) = (0, u64::MAX);
-    while low < high {
-        let middle = low + (high - low) / 2;
-        let next = rows.scan(Table::Audit, &[], Some(u64::to_be_bytes(middle).as_slice()), 1).pop();
-        match next.and_then(|(_, value)| decode_row::<AuditRow>(&value)) {
-            Some(entry) if entry.at < version.applied_at => low = middle + 1,
-            _ => high = middle,
-        }
-    }
+    let is_older = |row: &[u8]| decode_row::<AuditRow>(row).is_some_and(|entry| entry.at < version.applied_at);
     let target = format!("version {}", version.version);
-    scan_all(rows, Table::Audit, Vec::new(), Some(u64::to_be_bytes(low).to_vec()))
+    scan_all(rows, Table::Audit, Vec::new(), Some(bisect(rows, Table::Audit, is_older)))
         .filter_map(|(_, value)| decode_row::<AuditRow>(&value))
         .take_while(|entry| entry.at <= version.applied_at)
         .find(|entry| entry.refused.is_none() && entry.target.split(':').next() == Some(target.as_str()))

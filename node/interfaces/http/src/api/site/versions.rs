@@ -18,19 +18,21 @@ use strowger_model::ids::{Extension, TenantId};
 use strowger_model::keys::{account_secret, lookup_secret, secret_key, site_key, webhook_secret};
 use strowger_model::ports::Table;
 use strowger_model::security::access::Role;
+use strowger_model::site::preview::SitePreview;
 use strowger_model::site::row::SiteRow;
 use strowger_model::site::{FlowStep, Site};
 use strowger_platform::operator_error::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_platform::secrets::{Credentials, generate_password};
 use strowger_service::commit::{commit, unexpected_reply, wait_applied};
+use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::name_lookup::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::site::inactive_level_error;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::{NodeContext, site_preview, tenant};
 use strowger_site as site;
 use strowger_site::diff::{self, Difference, difference};
 use strowger_site::script_versions::check_pinned_scripts;
@@ -49,7 +51,7 @@ pub async fn upload(
     Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
 ) -> JsonResult<api::SiteChange> {
-    let (dry_run, file) = (upload.dry_run, upload.file.clone());
+    let (dry_run, preview, file) = (upload.dry_run, upload.preview, upload.file.clone());
     await_version(&context, upload.base.unwrap_or(0)).await;
     let missing_secrets = files::fill_stored_secrets(&context, &mut upload);
     let (base, imported) = active_version(&context);
@@ -58,7 +60,7 @@ pub async fn upload(
     let parse_task =
         task::spawn_blocking(move || at_low_priority(move || parse_upload(&upload, &imported, &synthesizer)));
     let parsed = parse_task.await??;
-    submit(&context, parsed, SiteSubmission { file, base, dry_run, missing_secrets, is_edit: false }).await
+    submit(&context, parsed, SiteSubmission { file, base, dry_run, preview, missing_secrets, is_edit: false }).await
 }
 
 /// Waits briefly for this node to apply a version that the client may have seen on another.
@@ -79,6 +81,7 @@ pub(crate) struct SiteSubmission {
     pub(crate) file: String,
     pub(crate) base: u64,
     pub(crate) dry_run: bool,
+    pub(crate) preview: bool,
     pub(crate) missing_secrets: files::MissingSecretFiles,
     /// True for an object edit, as opposed to a file upload. An edit's diff is short enough to be recorded in the audit
     /// log.
@@ -91,7 +94,7 @@ pub(crate) async fn submit(
     mut parsed: ParsedSite,
     submission: SiteSubmission,
 ) -> JsonResult<api::SiteChange> {
-    let SiteSubmission { file, base, dry_run, missing_secrets, is_edit } = submission;
+    let SiteSubmission { file, base, dry_run, preview, missing_secrets, is_edit } = submission;
     require_single_tenant(context, &parsed.site.tenant)?;
     // Keys of feature level 2 are not checked here: `activate` checks their values instead.
     let active_level = context.state.read().meta.feature_level.max(2);
@@ -109,7 +112,16 @@ pub(crate) async fn submit(
     let source = UploadedSiteFile { file: &file, text: &parsed.text };
     check_service_addresses(context, &parsed.site, Some(source)).await?;
     let withheld = predecessors::withhold(context, &mut parsed, base, true);
+    let replay = match preview {
+        true => Some(context.preview_site(base, &parsed.site).await?),
+        false => context.site_previews.seen(base, &parsed.site),
+    };
     let mut plan = plan(context, &parsed.site, base);
+    if let Some(replay) = replay.clone().filter(|_| preview) {
+        let scope = Principal::current()?.scope;
+        plan.preview_view = Some(read_blocking(context, move |rows| site_preview::view(rows, &scope, &replay)).await?);
+    }
+    plan.preview = replay.filter(|_| context.has_level(4));
     plan.warnings.extend(withheld.warnings);
     plan.warnings.extend_from_slice(&parsed.ineffective);
     plan.add_phone_changes(context, &parsed.site);
@@ -252,6 +264,9 @@ pub(crate) struct SitePlan {
     calls: u64,
     agents: u64,
     warnings: Vec<String>,
+    /// Is stored with the version.
+    preview: Option<Arc<SitePreview>>,
+    preview_view: Option<api::SitePreview>,
 }
 
 pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
@@ -286,6 +301,8 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
         agents: u64::try_from(agents).unwrap_or(u64::MAX),
         difference,
         warnings,
+        preview: None,
+        preview_view: None,
     }
 }
 
@@ -328,6 +345,7 @@ impl SitePlan {
             agents_affected: self.agents,
             generated,
             warnings: self.warnings.clone(),
+            preview: self.preview_view.clone(),
         }
     }
 }
@@ -440,7 +458,9 @@ pub(crate) async fn activate(
         Some(_) => Command::SiteRevert(site),
         None => match active_row(context, &site.site) {
             Some(base) if base.version == site.base && context.has_level(3) => {
-                Command::SiteDelta(Box::new(SiteDelta::new(&base, site)))
+                let mut delta = SiteDelta::new(&base, site);
+                delta.preview.clone_from(&plan.preview);
+                Command::SiteDelta(Box::new(delta))
             }
             _ => Command::SiteApply(site),
         },
@@ -487,6 +507,7 @@ pub(super) fn version_view(row: &SiteRow, current: u64, with_text: bool) -> api:
         author: None,
         operation: None,
         diff: None,
+        preview: None,
     }
 }
 

@@ -57,7 +57,8 @@ pub async fn show(
         include_costs: can_view_costs(),
     };
     let statement = generate(&reader, &client, &month).await?;
-    Ok((Extension(MaskExempt), Json(statement.view(audience))))
+    let signing_key = statements::signature::public_key(&Bypass::from_reader(&reader).vault);
+    Ok((Extension(MaskExempt), Json(api::Statement { signing_key, ..statement.view(audience) })))
 }
 
 pub async fn download(

@@ -127,6 +127,7 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
         with: call.and_then(|call| agent_activity::remote_party(state, call, row)),
         chats: row.inbox.load(Medium::Chat) as u64,
         inbox_connected: serves_chat(state, row).then(|| state.has_inbox_for(row, Medium::Chat)),
+        no_desktop: false,
         queues: row.queues(spec).map(ToString::to_string).collect(),
         memberships: row
             .memberships
@@ -178,6 +179,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
                 longest_wait_ms: oldest.map_or(0, |entered| now.since(entered)),
                 agents_ready: count(state.free_agents(&key)),
                 agents_signed_in: count(signed_in.get(&(tenant, name)).copied().unwrap_or(0)),
+                owner: spec.owner.clone().filter(|owner| !owner.trim().is_empty()),
             }
         })
         .collect()
@@ -196,7 +198,7 @@ pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
         index: row.index,
         at: row.at.into(),
         queue: row.queue.to_string(),
-        strategy: row.strategy.as_str().to_owned(),
+        strategy: if row.is_scored { "scores" } else { row.strategy.as_str() }.to_owned(),
         relax_step: u64::from(row.step),
         winners: names(&row.winners),
         waited_ms: row.waited_ms,

@@ -73,7 +73,7 @@ pub fn history(versions: &[Version]) -> Vec<api::HistoricalVersion> {
     entries.collect()
 }
 
-/// The versions of the duplicates merged into a customer, newest first for each.
+/// The rest of a customer's history: expired changes of `keep_history` fields, and the versions of merged duplicates.
 pub fn merged_history(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -85,7 +85,35 @@ pub fn merged_history(
         let former = history(&previous_versions(rows, tenant, &subject)).into_iter();
         former.map(move |version| api::HistoricalVersion { merged_customer: Some(merged.from.to_string()), ..version })
     });
-    versions.collect()
+    expired_history(rows, tenant, customer).into_iter().chain(versions).collect()
+}
+
+/// The changes of `keep_history` fields whose versions have expired, newest first. They show only those fields.
+fn expired_history(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &CustomerId) -> Vec<api::HistoricalVersion> {
+    let Some(customer) = strowger_model::crm::customer::read_customer(rows, tenant, id) else {
+        return Vec::new();
+    };
+    let history = &customer.field_history;
+    let entries = history.iter().enumerate().rev().filter_map(|(index, kept)| {
+        let subject = HistorySubject::Customer(kept.merged_from.as_ref().unwrap_or(id).clone());
+        let key = strowger_model::crm::keys::version(tenant, &subject, kept.number);
+        let is_current = kept.merged_from.is_none() && kept.number == customer.version;
+        let before = history[..index].iter().rfind(|other| other.merged_from == kept.merged_from);
+        let next = history[index + 1..].iter().find(|other| other.merged_from == kept.merged_from);
+        (!is_current && rows.get(strowger_model::ports::Table::History, &key).is_none()).then(|| {
+            api::HistoricalVersion {
+                version: kept.number,
+                from_at: kept.from.into(),
+                until_at: Some(next.map_or(customer.updated_at, |next| next.from).into()),
+                by: kept.by.label(),
+                values: kept.values.clone(),
+                changes: changes(before.map_or(&BTreeMap::new(), |before| &before.values), &kept.values),
+                merged: Vec::new(),
+                merged_customer: kept.merged_from.as_ref().map(ToString::to_string),
+            }
+        })
+    });
+    entries.collect()
 }
 
 fn changes(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<api::HistoricalChange> {
