@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::error::StoreError;
 use crate::online_copy::CopyPosition;
 use crate::raft::{Entry, LogId, Payload};
+use crate::store::{Family, keys};
 
 /// A log entry with commands for the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +58,12 @@ impl Cluster {
         Ok(reached.map(|last| {
             (entries.iter().filter_map(LogEntry::from_entry).collect(), CopyPosition::from_log_id(last.log_id()))
         }))
+    }
+
+    /// Whether this node's forced recovery skipped the index, so that only the lost nodes could have had such an entry.
+    pub fn was_skipped(&self, index: u64) -> Result<bool, StoreError> {
+        let skipped: Option<(u64, u64)> = self.core.store.load(Family::Local, keys::SKIPPED, "skipped indexes")?;
+        Ok(skipped.is_some_and(|(first, last)| (first..=last).contains(&index)))
     }
 
     /// A counter of the bytes appended to this node's log.

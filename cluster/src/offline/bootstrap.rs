@@ -10,14 +10,14 @@ use std::sync::Arc;
 use openraft::entry::RaftEntry;
 use openraft::{EntryPayload, Membership};
 use rocksdb::{Direction, IteratorMode, WriteBatch};
-use strowger_port::{NodeNumber, Proposal, RequestId, Row, RowsRead, Table};
+use strowger_port::{Machine, NodeNumber, Proposal, RequestId, Row, RowsRead, Table};
 
 use crate::cluster::{STORE_DIR, lock};
 use crate::error::{OpenError, StoreError};
 use crate::identity::Identity;
 use crate::online_copy::CopyPosition;
-use crate::raft::log::{COMMITTED, PURGED, VOTE, last_entry};
-use crate::raft::machine::{APPLIED, AppliedPosition};
+use crate::raft::log::{COMMITTED, PURGED, VOTE};
+use crate::raft::machine::{APPLIED, AppliedPosition, apply_offline};
 use crate::raft::snapshot::SnapshotReader;
 use crate::raft::{
     Entry, EntryData, InternalCommand, LeaderId, LogId, Payload, Peer, StoredMembership, Vote, wall_clock_ms,
@@ -145,26 +145,34 @@ pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
 /// Makes the stopped node in `data_dir` the only voter of its cluster. The other members are removed, and may rejoin
 /// only with an empty data directory. `commands` are committed in the same step.
 ///
+/// IDs and cursors derive from log indexes, so the log continues after `unreached_index`, which the lost nodes cannot
+/// have reached. A log has no holes, so `machine` first applies all of it.
+///
 /// # Errors
-/// The same as [`preview_recovery`]. On error, nothing is changed.
-pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>) -> Result<Recovery, OpenError> {
+/// The same as [`preview_recovery`]. On error, the membership is unchanged.
+pub fn recover(
+    data_dir: &Path,
+    machine: Box<dyn Machine>,
+    unreached_index: u64,
+    commands: Vec<Vec<u8>>,
+) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
     let group = GroupId::FIRST;
     let store = Store::open(&data_dir.join(STORE_DIR))?;
     let stopped = StoppedNode::read(&store, &identity)?;
     let recovery = stopped.recovery;
+    let mut applied = apply_offline(store.clone(), machine, data_dir, stopped.unapplied)?;
+    // In the old term, or the node would get its lease before it has applied the entries below.
+    let start = LogId::new(stopped.last.leader_id, unreached_index.max(recovery.last + 1));
+    applied.log_id = Some(start);
     let mut batch = WriteBatch::default();
-    let logged = last_entry(&store, group)?.map(|entry| entry.log_id());
-    if logged < Some(stopped.last) {
-        // The rows reflect entries that the log lost in the crash. Start the log after them, or it would have a gap.
-        let family = store.family(Family::Raft);
-        let end = keys::log(group, stopped.last.index + 1);
-        batch.delete_range_cf(family, keys::log(group, 0), end);
-        let purged = keys::log_meta(group, PURGED);
-        store.put(&mut batch, Family::Raft, &purged, &encode(&stopped.last));
-    }
-    let mut appender = LogAppender::after(&store, group, stopped.last, identity.node, stopped.term);
+    batch.delete_range_cf(store.family(Family::Raft), keys::log(group, 0), keys::log(group, start.index));
+    store.put(&mut batch, Family::State, &keys::internal_row(group, APPLIED), &encode(&applied));
+    store.put(&mut batch, Family::Raft, &keys::log_meta(group, PURGED), &encode(&start));
+    store.put(&mut batch, Family::Raft, &keys::log_meta(group, COMMITTED), &encode(&Some(start)));
+    store.put(&mut batch, Family::Local, keys::SKIPPED, &encode(&(recovery.last + 1, start.index)));
+    let mut appender = LogAppender::after(&store, group, start, identity.node, stopped.term);
     // Record the removals before the membership change, so that there is no log position at which those nodes could
     // rejoin.
     for node in &recovery.lost {
@@ -175,7 +183,7 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
     }
     let members = BTreeMap::from([(identity.node, stopped.address)]);
     appender.append(&mut batch, EntryPayload::Membership(membership_of(members)?));
-    appender.append_commands(&mut batch, commands(&recovery));
+    appender.append_commands(&mut batch, commands);
     appender.write_vote(&mut batch);
     // An operator who recovers a node has accepted the data loss, so clear the marker that fences it.
     batch.delete_cf(store.family(Family::Local), keys::DATA_LOST);
@@ -188,6 +196,7 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
 struct StoppedNode {
     recovery: Recovery,
     last: LogId,
+    unapplied: Vec<Entry>,
     term: u64,
     address: String,
 }
@@ -209,6 +218,7 @@ impl StoppedNode {
         let mut membership = applied.membership.membership().clone();
         let from = keys::log(group, applied.log_id.map_or(0, |id| id.index + 1));
         let mode = IteratorMode::From(&from, Direction::Forward);
+        let mut unapplied = Vec::new();
         for item in store.db().iterator_cf(store.family(Family::Raft), mode) {
             let (key, stored) = item.map_err(StoreError::from)?;
             if !key.starts_with(&keys::log(group, 0)[..5]) {
@@ -224,9 +234,10 @@ impl StoppedNode {
             }
             last = Some(id);
             // In Raft a membership takes effect once it is in the log, even if it is not committed.
-            if let EntryPayload::Membership(newer) = entry.payload {
-                membership = newer;
+            if let EntryPayload::Membership(newer) = &entry.payload {
+                membership = newer.clone();
             }
+            unapplied.push(entry);
         }
         let last = last.ok_or_else(|| refused("this node never joined the cluster"))?;
         let local_node = identity.node;
@@ -247,6 +258,7 @@ impl StoppedNode {
                 term: last.leader_id.term,
             },
             last,
+            unapplied,
             // The vote may be ahead of the log, and the new entries need a term above both.
             term: term.max(last.leader_id.term),
             address,

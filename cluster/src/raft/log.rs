@@ -351,7 +351,7 @@ impl Shared {
     }
 }
 
-pub(crate) fn last_entry(store: &Store, group: GroupId) -> Result<Option<Entry>, StoreError> {
+fn last_entry(store: &Store, group: GroupId) -> Result<Option<Entry>, StoreError> {
     let mut options = ReadOptions::default();
     options.set_iterate_lower_bound(keys::log(group, 0));
     let from = keys::log(group, u64::MAX);

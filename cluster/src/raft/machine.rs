@@ -131,22 +131,7 @@ impl Applier {
         outputs: ApplyOutputs,
         journal_tables: &[Table],
     ) -> Result<Self, StoreError> {
-        let rows = StoredRows::new(store.clone(), group);
-        let journal = JournalWriter::new(store.clone(), journal_tables.iter().copied())?;
-        let mut worker = Worker {
-            store: store.clone(),
-            group,
-            machine,
-            overlay: Overlay::new(rows.clone()),
-            rows,
-            journal,
-            applied: AppliedPosition::default(),
-            flush_due: None,
-            data_dir: data_dir.to_owned(),
-            outputs,
-        };
-        worker.resume_installation()?;
-        worker.load()?;
+        let worker = Worker::open(store.clone(), group, machine, data_dir, outputs, journal_tables)?;
         let (requests, inbox) = mpsc::channel();
         let threads = store.threads();
         threads.spawn("cluster-apply", move || worker.run(&inbox))?;
@@ -207,7 +192,47 @@ struct Worker {
     outputs: ApplyOutputs,
 }
 
+/// Applies entries to a stopped node's rows, and returns the new position. It journals nothing, so the journal's
+/// consumers rescan after the next start.
+pub fn apply_offline(
+    store: Arc<Store>,
+    machine: Box<dyn Machine>,
+    data_dir: &Path,
+    entries: Vec<Entry>,
+) -> Result<AppliedPosition, StoreError> {
+    let mut worker = Worker::open(store, GroupId::FIRST, machine, data_dir, ApplyOutputs::default(), &[])?;
+    worker.apply(entries.into_iter().map(|entry| (entry, None)).collect(), &mut Responses::new())?;
+    worker.flush_buffered()?;
+    Ok(worker.applied)
+}
+
 impl Worker {
+    fn open(
+        store: Arc<Store>,
+        group: GroupId,
+        machine: Box<dyn Machine>,
+        data_dir: &Path,
+        outputs: ApplyOutputs,
+        journal_tables: &[Table],
+    ) -> Result<Self, StoreError> {
+        let rows = StoredRows::new(store.clone(), group);
+        let mut worker = Self {
+            journal: JournalWriter::new(store.clone(), journal_tables.iter().copied())?,
+            store,
+            group,
+            machine,
+            overlay: Overlay::new(rows.clone()),
+            rows,
+            applied: AppliedPosition::default(),
+            flush_due: None,
+            data_dir: data_dir.to_owned(),
+            outputs,
+        };
+        worker.resume_installation()?;
+        worker.load()?;
+        Ok(worker)
+    }
+
     fn run(mut self, inbox: &mpsc::Receiver<ApplyRequest>) {
         while let Some(request) = self.next_request(inbox) {
             // Send errors are ignored: they mean that the caller is gone.

@@ -25,6 +25,9 @@ pub const INSTALLING: &[u8] = b"installing";
 /// Key in `local` that exists once peers have detected that this node lost acknowledged data.
 pub const DATA_LOST: &[u8] = b"forgot";
 
+/// Key in `local` for the first and last log index that the latest forced recovery skipped.
+pub const SKIPPED: &[u8] = b"skipped";
+
 /// Key in `local` for the log index up to which deleted data has been erased from this node's disk.
 pub const WIPED: &[u8] = b"wiped";
 

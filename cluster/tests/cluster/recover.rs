@@ -4,7 +4,9 @@ use std::path::Path;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::offline;
-use strowger_kit::cluster::{Node, cluster_of, rows, voters, wait, write};
+use strowger_kit::cluster::{Counter, Node, cluster_of, rows, voters, wait, write};
+
+const UNREACHED: u64 = 1_000_000;
 
 /// Removes the last `count` log entries. This simulates a crash after entries were applied but before they were synced
 /// to this node's log.
@@ -38,7 +40,8 @@ fn assert_recovers(entries_lost: usize) {
     if entries_lost > 0 {
         truncate_log(&data_dir, entries_lost);
     }
-    let recovery = offline::recover(&data_dir, |_| Vec::new()).expect("recovery succeeds");
+    let recovery =
+        offline::recover(&data_dir, Box::<Counter>::default(), UNREACHED, Vec::new()).expect("recovery succeeds");
     assert_eq!(recovery.lost.len(), 1, "{recovery:?}");
     // Start it twice: the second start must work with the data that the first has written.
     for run in ["first", "second"] {
@@ -50,6 +53,9 @@ fn assert_recovers(entries_lost: usize) {
         wait("the survivor leads as the only voter", || voters(cluster) == 1 && cluster.lease_valid());
         let stored = rows(cluster);
         assert!(keys.iter().all(|key| stored.contains_key(*key)), "{stored:?}");
+        assert!(cluster.stats().applied > UNREACHED, "indexes that the lost node may have used are skipped");
+        let skipped = [recovery.last, recovery.last + 1, UNREACHED + 1].map(|index| cluster.was_skipped(index).ok());
+        assert_eq!(skipped, [Some(false), Some(true), Some(false)]);
         for n in 0..12 {
             write(cluster, &format!("{run}-{n}"));
         }

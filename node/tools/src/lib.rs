@@ -18,6 +18,8 @@ pub mod repair;
 pub mod setup;
 
 use strowger_engine::PbxMachine;
+use strowger_model::operations::lineage::LogPoint;
+use strowger_model::time::TimeMs;
 use strowger_state::{NoopWakeSink, SharedState};
 
 /// Creates a state machine for offline use, which wakes no actors, and returns it with its shared state.
@@ -25,4 +27,10 @@ fn offline_machine() -> (SharedState, PbxMachine) {
     let state = SharedState::default();
     let machine = PbxMachine::new(state.clone(), Box::new(NoopWakeSink));
     (state, machine)
+}
+
+/// See [`LogPoint::unreached_index`]. If this host's clock is behind the point, elapsed time gives no bound, so the
+/// index is drawn at random.
+fn unreached_index(point: &LogPoint, now: TimeMs) -> u64 {
+    point.unreached_index(now).unwrap_or(point.index + rand::random_range(1 << 28..1 << 32))
 }

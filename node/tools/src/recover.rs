@@ -10,10 +10,11 @@ use strowger_cluster::offline::{self, Recovery};
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
-use strowger_platform::bootstrap;
+use strowger_model::operations::lineage::LogPoint;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::file_owner::Owner;
 use strowger_platform::operator_error::{OperatorError, code};
+use strowger_platform::{bootstrap, clock};
 use strowger_state::store::is_readable;
 
 /// Prints the consequences of recovering the node configured in `file`, and performs the recovery if `force` is set.
@@ -43,18 +44,15 @@ pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
         let next = "rerun with --force if the other nodes are permanently lost";
         return Err(OperatorError::new(code::RECOVER_NEEDS_FORCE, what, next));
     }
-    let incarnations: Vec<(NodeId, u64)> = {
+    let (node_downs, point) = {
         let state = state.read();
-        let nodes = state.nodes.values().filter(|node| node.up);
-        let others = nodes.filter(|node| node.id.0 != recovery.node);
-        others.map(|node| (node.id, node.incarnation)).collect()
+        let others = state.nodes.values().filter(|node| node.up && node.id.0 != recovery.node);
+        let downs = others.map(|node| Command::NodeDown { node: node.id, incarnation: node.incarnation });
+        let point = LogPoint { index: recovery.last, at: state.meta.now, ..LogPoint::default() };
+        (downs.map(|command| encode_command(&command)).collect(), point)
     };
-    let recovered = offline::recover(&config.data, |_| {
-        let down = incarnations
-            .into_iter()
-            .map(|(node, incarnation)| encode_command(&Command::NodeDown { node, incarnation }));
-        down.collect()
-    });
+    let unreached = crate::unreached_index(&point, clock::wall());
+    let recovered = offline::recover(&config.data, Box::new(machine), unreached, node_downs);
     let recovered = recovered.map_err(|error| failed(&error))?;
     let owner = Owner::for_daemon(&config, None)?;
     owner.map_or(Ok(()), |owner| owner.chown_files(&config))?;

@@ -250,7 +250,9 @@ fn bootstrap_cluster(config: &NodeConfig, restored: Restored) -> Result<(), Oper
         Table::Reply => None,
         Table::Secret => {
             let plain = old_key.as_ref().and_then(|old| old.open_secret(key, &value));
-            *(if plain.is_some() { &mut decrypted } else { &mut lost }) += 1;
+            // Only extensions' secret names contain no spaces.
+            lost += u64::from(plain.is_none() && !key.contains(&b' '));
+            decrypted += u64::from(plain.is_some());
             plain.filter(|_| !carry_over.secrets.contains_key(key)).map(|plain| new_key.seal_secret(key, &plain))
         }
         Table::Recording => Some(audio.rewrite_recording(&vault, old_key.as_ref(), value)),
@@ -291,11 +293,11 @@ fn print_check(manifest: &Manifest, bytes: u64, losses: &[String]) {
     );
 }
 
-/// Prints the operator's next steps. `lost` is the number of passwords that could not be decrypted.
+/// Prints the operator's next steps. `lost` is the number of SIP passwords that could not be decrypted.
 fn print_next_steps(lost: u64) {
     if lost > 0 {
         eprintln!(
-            "cannot decrypt {lost} passwords: set new ones with `strowger extension import`, and \
+            "cannot decrypt the passwords, including those of {lost} extensions: set new ones with `strowger extension import`, and \
              restart auto-provisioned phones"
         );
     }

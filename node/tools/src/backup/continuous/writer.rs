@@ -179,6 +179,9 @@ impl Writer {
     /// True if the archive has entries that the cluster has lost, as after `recover --force` on a lagging node.
     fn has_forked(&self, head: &Head, point: Checkpoint) -> io::Result<bool> {
         let cluster = &self.context.cluster;
+        if cluster.was_skipped(head.point.index).map_err(io::Error::other)? {
+            return Ok(point.index > head.point.index);
+        }
         if point.index < head.point.index {
             return Ok(cluster.is_caught_up_leader()
                 && cluster.lease_valid()

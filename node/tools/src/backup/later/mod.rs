@@ -123,10 +123,7 @@ impl Later {
         lineage.forks.push(restored.point());
         let points = lineage.forks.last().into_iter().chain(self.states.iter().map(|state| &state.point));
         lineage.merged.extend(points.clone().map(|point| point.cluster.clone()));
-        // If this host's clock is behind a known state, elapsed time gives no bound, so the start is drawn at random.
-        let indexes = points
-            .map(|point| point.unreached_index(now).unwrap_or(point.index + rand::random_range(1 << 28..1 << 32)));
-        lineage.first_index = indexes.max().unwrap_or_default();
+        lineage.first_index = points.map(|point| crate::unreached_index(point, now)).max().unwrap_or_default();
         lineage
     }
 
