@@ -852,6 +852,7 @@ export type Recording = {
   outcome: string | null;
   queue: string | null;
   review: RecordingReview | null;
+  silent: boolean;
   to: string;
   training: string | null;
 };

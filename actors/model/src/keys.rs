@@ -49,6 +49,11 @@ pub fn webhook_secret(webhook: &WebhookName) -> Extension {
     Extension::from(format!("webhook {webhook}"))
 }
 
+/// The secret name for the hashes of an extension's passwords that were reset before its latest reset.
+pub fn reset_passwords_secret(extension: &Extension) -> Extension {
+    Extension::from(format!("resets of {extension}"))
+}
+
 /// The secret name for the key that derives erasure tombstones.
 pub fn tombstone_secret() -> Extension {
     Extension::from("marks of erased people")

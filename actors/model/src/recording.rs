@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::call::reconcile::{Audio, CallObserved, LegPhase};
-use crate::call::{CallRow, LegRole, LegRow};
+use crate::call::{CallRow, Codec, LegRole, LegRow};
 use crate::ids::{AgentId, BlobId, CallId, ClientName, LegId, NodeId, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::recording::archive::ArchiveObject;
@@ -62,6 +62,9 @@ pub struct Recording {
     /// Set in a conference room that may be recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub room: Option<Box<RoomRecording>>,
+    /// The epochs of owners that lost the call while nothing was being recorded.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub paused_epochs: BTreeSet<u32>,
 }
 
 /// A conference room's recording, separate from any earlier recording of its first participant's call.
@@ -175,6 +178,12 @@ pub struct RecordingRow {
     /// Set for a training call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub training: Option<Box<crate::training::Training>>,
+    /// The gap after the audio of these epochs is a pause, although it spans a failover.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub paused_epochs: BTreeSet<u32>,
+    /// A party stayed on G.729, which is recorded as silence.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_silent: bool,
 }
 
 /// A new encryption key for a recording's audio.
@@ -230,7 +239,15 @@ impl RecordingRow {
             call.recording.queues.contains(*queue) && attribution.routed_queues().all(|routed| routed != *queue)
         });
         let (from, to) = call.calling_and_called();
+        let is_undecodable = |leg: &LegRow| {
+            let was_recorded =
+                leg.answered_at.is_some() && leg.ended_at.is_none_or(|at| at > call.recording.started_at);
+            was_recorded && leg.codec == Some(Codec::G729)
+        };
         Some(Self {
+            paused_epochs: call.recording.paused_epochs.clone(),
+            // When a recording starts, G.729 is yet to be renegotiated.
+            is_silent: ended_at.is_some() && call.legs.iter().any(is_undecodable),
             from: from.to_owned(),
             to: to.to_owned(),
             queue: attribution.queue().cloned(),
@@ -256,6 +273,7 @@ impl RecordingRow {
                 replicas: stored.replicas,
                 samples: stored.samples,
                 archive: stored.archive,
+                is_silent: if stored.ended_at.is_some() { stored.is_silent } else { self.is_silent },
                 ..self.clone()
             }),
             None => self.ended_at.is_none().then(|| self.clone()),

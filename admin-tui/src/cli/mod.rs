@@ -40,7 +40,7 @@ pub use self::operations::error_page::plain_text;
 pub use self::recording::{create_recording_link, external_endpoint};
 pub use self::site::edit::{edit_request, objects_request, setting_text};
 pub use self::site::preview::rate_change;
-pub(crate) use self::site::retry_while_pending;
+pub(crate) use self::site::{PREVIEW_PENDING, retry_while_pending};
 
 use std::cell::OnceCell;
 use std::ffi::OsString;
@@ -115,7 +115,7 @@ fn run(mut args: Args, argv: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     let credentials = CredentialFiles { token: args.token_file, ca: args.ca_file };
     let today = || {
         let zone = open_session(&api, &credentials, (output, timeout))?.try_zone()?;
-        Ok(jiff::Timestamp::now().to_zoned(zone).date())
+        Ok(jiff::Timestamp::now().to_zoned_datetime(zone).date())
     };
     if let Some(argv) = grammar::period::translate(argv, matches, today)? {
         args.verb = parse(&argv).map_err(|error| usage::failure(&error))?.0.verb;

@@ -376,9 +376,9 @@ shapes! {
     RECORDING: ["STARTED" "began_at", "FROM" "from", "TO" "to", "QUEUE" "queue", "AGENTS" "agents",
         "LENGTH" "length_ms", "CUSTOMER" "name", "OUTCOME" "outcome",
         "ANSWERS" "answers", "LEGAL HOLD" "held", "NO AUDIO" "lost", "RECORDING" "id", "CURSOR" "cursor",
-        "SCORE" "review"],
+        "SCORE" "review", "SILENT" "silent"],
         csv ["id" "cursor" "call" "from" "to" "queue" "agents" "began_at" "ended_at" "held"
-            "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as" "customer" "name" "outcome"],
+            "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as" "customer" "name" "outcome" "silent"],
         sort_aliases ["BEGAN" "began_at", "KEPT" "held", "NO SOUND" "lost", "MARK" "review"];
     /// A gap in a recording's audio.
     GAP: ["AT" "at_ms", "MISSING" "missing_ms", "CAUSE" "cause"],

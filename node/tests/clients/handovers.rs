@@ -355,6 +355,36 @@ async fn rollback_neither_reverts_nor_reuses_sip_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn change_of_a_trunk_counts_the_calls_on_it() {
+    let centre = Centre::new().await;
+    centre.bench.call_to("0123456").await;
+    assert_eq!(centre.apply("127.0.0.50:5070", "127.0.0.50:5072").await["calls_affected"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn site_apply_does_not_restore_a_password_that_was_reset() {
+    let centre = Centre::new().await;
+    let apply = async |password: &str| {
+        let text = format!("{}{EXTRA_CONFIG}[[extension]]\nfile = 'people.csv'\n", site());
+        let people = format!("extension,password\n1500,{password}\n");
+        centre.post("/v1/site", upload(&text, &[("people.csv", people.as_bytes())], false)).await
+    };
+    let is_active = |password: &str| {
+        let context = &centre.bench.context;
+        let stored = context.vault.credentials(&*context.cluster.rows(), &"demo".into(), &"1500".into());
+        *stored.expect("a password") == Credentials::from_password("1500", "demo.invalid", password)
+    };
+    apply("leaked-8Gq2xT").await;
+    for _ in 0..3 {
+        let reset = centre.post("/v1/extensions/1500/reset-password", json!({})).await;
+        assert!(apply("leaked-8Gq2xT").await["warnings"].to_string().contains("1500 was reset"));
+        assert!(is_active(text_at(&reset, "/password")));
+    }
+    apply("another-5Hw7zK").await;
+    assert!(is_active("another-5Hw7zK"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn extension_loses_its_previous_holders_settings_until_rollback() {
     let centre = Centre::new().await;
     let context = &centre.bench.context;

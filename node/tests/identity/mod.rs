@@ -64,6 +64,38 @@ async fn scim_accepts_the_dialects_of_entra_id_and_okta() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn leaver_loses_the_tokens_of_her_agent_and_those_that_she_created() {
+    let bench = Bench::with_site().await;
+    let mut paths = Vec::new();
+    for name in ["a1@example.com", "o'brien_x.com#EXT#@example.com"] {
+        let created = expect(&bench, "POST", USERS, Some(&json!({"userName": name})), 201).await;
+        paths.push(format!("{USERS}/{}", text_at(&created, "/id")));
+    }
+    let boss = expect(&bench, "POST", "/v1/users", Some(&json!({"name": "boss", "role": "admin"})), 200).await;
+    assert!(boss.to_string().contains("boss"));
+    paths.push(format!("{USERS}/{}", text_at(&search(&bench, "userName", "boss").await, "/Resources/0/id")));
+    let create = async |by: &str, request: Value| {
+        text_at(&bench.request_as(Some(by), "POST", "/v1/tokens", Some(&request)).await.1, "/token").to_owned()
+    };
+    // A token with the user's name is recorded as the creator, as her session would be.
+    let as_boss = create(&bench.token, json!({"role": "admin", "name": "boss"})).await;
+    let spare = create(&as_boss, json!({"role": "admin", "name": "spare"})).await;
+    let tokens = [
+        create(&bench.token, json!({"role": "agent", "agent": "a1"})).await,
+        create(&spare, json!({"role": "reader"})).await,
+        spare,
+        as_boss,
+        create(&bench.token, json!({"role": "reader"})).await,
+    ];
+    let valid = || tokens.each_ref().map(|token| bench.context.authenticate(token).is_some());
+    assert_eq!(valid(), [true; 5]);
+    expect(&bench, "PUT", &paths[0], Some(&json!({"active": false})), 200).await;
+    assert_eq!(valid(), [false, true, true, true, true]);
+    expect(&bench, "DELETE", &paths[2], None, 204).await;
+    assert_eq!(valid(), [false, false, false, false, true]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn audit_chain_survives_an_erasure_and_exposes_changes() {
     let bench = Bench::with_site().await;
     let profile = json!({"name": "Ann Quill", "numbers": ["+8613800138000"]});

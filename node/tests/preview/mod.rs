@@ -19,12 +19,15 @@ target = "menu:main"
 [[menu]]
 name = "main"
 play = "hello.wav"
-keys = {1 = "queue:main", 2 = "flow:account"}
+keys = {1 = "queue:main", 2 = "flow:account", 3 = "flow:balance"}
 fallback = "hang_up"
 [[lookup]]
 name = "accounts"
 url = "https://crm.invalid/{key}"
 fields = ["plan"]
+[[flow]]
+name = "balance"
+steps = [{play = "hello.wav", secure = true, check_digit = true, digits = "4", tries = 1, fallback = "hang_up"}, {play = "hello.wav"}, {goto = "hang_up"}]
 [[flow]]
 name = "account"
 steps = [
@@ -61,7 +64,6 @@ impl Bench {
             let answered = Observation::MenuAnswered { leg: row.legs[0].id, prompt: row.prompts, answer };
             self.observe(call, vec![answered]).await;
         }
-        self.caller_cancels(call).await;
         let row = self.context.state.read().calls.get(&call).cloned();
         for leg in row.iter().flat_map(|row| &row.legs).filter(|leg| leg.is_live()) {
             self.observe(call, vec![ended(leg.id, Cause::NORMAL)]).await;
@@ -100,7 +102,7 @@ async fn preview_names_the_callers_that_a_change_would_reroute() {
     for (change, expected) in [
         (same, json!([])),
         (asks_more, json!([])),
-        (("1 = \"queue:main\", ", ""), json!([["1", "queue:main", "hang-up in the IVR", direct]])),
+        (("1 = \"queue:main\", ", ""), json!([["1", "queue:main", "hang-up in menu:main", direct]])),
         (
             ("fallback = \"queue:main\"", "fallback = \"extension:1002\""),
             json!([["2", "queue:main", "extension:1002", unknown]]),
@@ -113,7 +115,7 @@ async fn preview_names_the_callers_that_a_change_would_reroute() {
     }
     assert_eq!(bench.post_changed(("\"4000\"", "\"4001\""), true, true).await["preview"]["rerouted"], 4);
 
-    let canary = "[[menu]]\nname = 'next'\nplay = 'hello.wav'\nkeys = {1 = 'queue:gold', 2 = 'queue:gold'}\nfallback = 'hang_up'\n\
+    let canary = "[[menu]]\nname = 'next'\nplay = 'hello.wav'\nkeys = {1 = 'queue:gold', 2 = 'queue:gold', 3 = 'flow:balance'}\nfallback = 'hang_up'\n\
         [[canary]]\nname = 'test'\nbaseline = 'menu:main'\ncandidate = 'menu:next'\npercent = 50\ntargets = ['lost']\n\
         [[target]]\nname = 'lost'\nmetric = 'abandonment'\npercent = 8\nmin_sample = 50\nowner = 'Ann'\n[[lookup]]";
     let split = bench.post_changed(("[[lookup]]", canary), true, true).await;
@@ -138,4 +140,28 @@ async fn preview_names_the_callers_that_a_change_would_reroute() {
         (text_at(stored, "/preview/queues/0/name"), &stored["preview"]["queues"][0]["after"]["offered"]),
         ("gold", &json!(0))
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn preview_follows_self_service_callers_and_admits_what_it_cannot_check() {
+    let bench = bench().await;
+    bench.post_changed(("ring_s", "ring_s"), false, false).await;
+    let pin = |is_valid| vec![IvrInput::Digit(DtmfDigit::parse('3').expect("a digit")), IvrInput::Code { is_valid }];
+    let (right, wrong) = (bench.call_ivr(pin(true)).await.to_string(), bench.call_ivr(pin(false)).await.to_string());
+    let (served, failed) = ("hang-up in flow:balance", "failed input in flow:balance");
+    for (change, expected, has_note) in [
+        (("digits = \"4\"", "digits = \"6\""), json!([["3", served, failed, right]]), true),
+        (
+            ("tries = 1, fallback = \"hang_up\"", "tries = 1, fallback = \"queue:main\""),
+            json!([["3", failed, "queue:main", wrong]]),
+            false,
+        ),
+        (("key = \"{account}\"", "key = \"{caller}\""), json!([]), true),
+    ] {
+        let previewed = bench.post_changed(change, true, true).await;
+        assert_eq!(reroutes(&previewed), expected, "{change:?}");
+        assert_eq!(previewed["preview"]["notes"].to_string().contains("not checked"), has_note, "{change:?}");
+    }
+    let removed = bench.post_changed(("3 = \"flow:balance\"", "4 = \"flow:balance\""), true, true).await;
+    assert_eq!(removed["preview"]["rerouted"], 2);
 }

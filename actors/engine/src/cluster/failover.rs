@@ -106,6 +106,10 @@ impl Engine {
                 (leg.invite_epoch, leg.pending_invite) = (Some(epoch), Some(checkpoint));
             }
         }
+        let is_recording = call.recording.running().is_some() && call.is_recordable();
+        if moved_at.is_some() && call.recording.id.is_some() && !is_recording {
+            call.recording.paused_epochs.insert(epoch);
+        }
         call.move_to(anchor);
         call.moved_at = moved_at;
         self.state.moved.insert(id);

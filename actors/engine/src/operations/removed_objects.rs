@@ -2,7 +2,7 @@
 //! them.
 //!
 //! CDRs, recordings, customers, cases, campaign lists and statistics need no handling here, because site changes never
-//! touch them.
+//! delete them.
 
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantId};

@@ -190,13 +190,31 @@ impl Engine {
         true
     }
 
+    pub(crate) fn automatic_transfer(&self, leg: LegId, from: &str, to: String) -> Transfer {
+        Transfer { is_automatic: self.has_level(4), ..Transfer::new(leg, from.to_owned(), to, self.state.meta.now) }
+    }
+
+    /// Disconnects a party. If that is an agent who is alone with a queue's caller, the caller is requeued.
+    pub(crate) fn requeue_or_end_leg(&mut self, id: CallId, leg: LegId) {
+        let call = self.state.calls.get(&id).filter(|call| {
+            let live = call.legs.iter().filter(|leg| leg.is_live() && !matches!(leg.role, LegRole::Supervisor(_)));
+            let is_bridged = call.conference().is_none() && call.peers(leg).count() == 1;
+            is_bridged && call.whisper_leg().is_none() && live.count() == 2
+        });
+        let origin = call.and_then(|call| Some((call.leg(leg)?.role.clone(), call.origin_queue(leg)?.clone())));
+        if let Some((LegRole::Agent(agent), queue)) = origin {
+            self.return_to_queue(id, (leg, &agent), queue);
+        }
+        self.mark_ending(id, leg, Cause::NORMAL);
+    }
+
     /// Returns the agent's caller to the queue, ahead of all later callers.
     fn return_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
-        let now = self.state.meta.now;
+        let transfer = self.automatic_transfer(leg, agent.as_str(), format!("queue:{queue}"));
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
-        call.transfers.push(Transfer::new(leg, agent.to_string(), format!("queue:{queue}"), now));
+        call.transfers.push(transfer);
         self.event("call.requeued", id, [("agent", Value::from(agent.as_str()))]);
         self.release_transferor(id);
         self.enter_other_queue(id, queue);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use strowger_model::call::LegRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantId, TokenId};
@@ -336,10 +337,38 @@ impl Engine {
     }
 
     fn log_out_user(&mut self, user: &UserRow) {
+        if self.has_level(4) {
+            self.disconnect_softphones(user);
+        }
         self.end_sessions(|row| row.spec.name == user.name());
         if let Some(agent) = user.agent_key() {
             // It fails only for an agent who no longer exists.
             let _ = self.sign_out(&agent);
+        }
+    }
+
+    /// A dialog outlives its registration, so the user could talk on, or leave the caller in silence.
+    fn disconnect_softphones(&mut self, user: &UserRow) {
+        let is_own = |token: &TokenRow| {
+            token.is_session && token.spec.name == user.name()
+                || user.access.agent.is_some() && token.spec.agent == user.access.agent
+        };
+        let bindings = self.state.registrations.values().flat_map(|row| &row.bindings);
+        let contacts: Vec<String> = bindings
+            .filter(|binding| binding.token.and_then(|token| self.state.tokens.get(&token)).is_some_and(is_own))
+            .map(|binding| binding.contact.clone())
+            .collect();
+        let is_softphone = |leg: &&LegRow| {
+            let uri = leg.target.as_ref().map(|target| &target.uri).or(leg.remote.as_ref());
+            // The Contact of an INVITE may have other parameters than that of the REGISTER.
+            let is_contact =
+                |uri: &String| contacts.iter().any(|contact| contact.split(';').next() == uri.split(';').next());
+            leg.is_live() && leg.answered_at.is_some() && uri.is_some_and(is_contact)
+        };
+        let calls = self.state.calls.values().filter(|_| !contacts.is_empty());
+        let legs = calls.flat_map(|call| call.legs.iter().filter(is_softphone).map(|leg| (call.id, leg.id)));
+        for (call, leg) in Vec::from_iter(legs) {
+            self.requeue_or_end_leg(call, leg);
         }
     }
 

@@ -178,6 +178,9 @@ pub struct IvrSession {
     /// The party's voice bot sessions, in order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub bots: Vec<bot::BotSession>,
+    /// How many secret inputs were accepted; `None` if none was asked for.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub codes_accepted: Option<u8>,
 }
 
 /// Returns whether the named business hours are open now.
@@ -199,6 +202,10 @@ enum Trigger {
 }
 
 impl ScriptRun {
+    pub fn asks_for_secret(&self, site: &Site) -> bool {
+        matches!(self.position(site), Some(Position::Step(step)) if step.secret_rule().is_some())
+    }
+
     /// Starts a menu or flow. `prompts_played` is the number of prompts so far in this call, `caller` the caller's
     /// number if it is authenticated, and `data` the call's existing variables.
     pub fn begin(

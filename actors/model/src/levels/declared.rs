@@ -282,6 +282,11 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ReportSpec.is_signed", 4),
     ("FieldSpec.keeps_history", 4),
     ("Customer.field_history", 4),
+    ("Transfer.is_automatic", 4),
+    ("MenuVisit.codes_accepted", 4),
+    ("Recording.paused_epochs", 4),
+    ("RecordingRow.paused_epochs", 4),
+    ("RecordingRow.is_silent", 4),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.

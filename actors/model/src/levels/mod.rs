@@ -88,7 +88,9 @@
 //! and mentions in conversations; merges that keep the owner; drafts of new messages; generated summaries and draft
 //! reviews; translations of the web pages; the change log; parties in call events; users from the identity provider; the
 //! audit log's hash chain and feature codes; OTLP webhooks; previews of site changes; agent scores; agents who follow
-//! their shifts; queue owners; maintenance costs; signed statements; lasting history of customer fields.
+//! their shifts; queue owners; maintenance costs; signed statements; lasting history of customer fields; accepted
+//! codes in IVR sessions; softphone calls that end with a forced logout; automatic transfers; no campaign
+//! caller ID of another client; pauses across a failover and G.729 silence in recordings.
 
 mod declared;
 

@@ -33,6 +33,9 @@ pub struct Transfer {
     /// The target is consulted within this call before the transfer completes.
     #[serde(rename = "asks_first", default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_attended: bool,
+    /// The switch rerouted the caller, because the party was lost or held them too long.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_automatic: bool,
 }
 
 impl Transfer {
@@ -49,6 +52,7 @@ impl Transfer {
             period: None,
             consult: None,
             is_attended: false,
+            is_automatic: false,
         }
     }
 }

@@ -206,6 +206,11 @@ impl Site {
         best.map(|(number, _)| number)
     }
 
+    /// True if calls back to this number would reach another client than the campaign's.
+    pub fn is_foreign_caller_id(&self, spec: &CampaignSpec, number: &str) -> bool {
+        self.client_of_number(number).is_some_and(|owner| Some(owner) != self.client_of_campaign(spec))
+    }
+
     /// The campaigns that an agent is eligible for, in site file order.
     pub fn campaigns_of(&self, agent: &AgentId) -> Vec<(&CampaignName, &CampaignSpec)> {
         let Some(spec) = self.agents.get(agent) else {

@@ -324,6 +324,16 @@ impl fmt::Display for RecordingOwner {
 }
 
 impl FlowStep {
+    /// The rule of a step that asks for a code or for secure digits.
+    pub fn secret_rule(&self) -> Option<&DigitRule> {
+        match self {
+            Self::Collect(CollectSpec { digits: rule @ (DigitRule::Code(_) | DigitRule::Checked(_)), .. }) => {
+                Some(rule)
+            }
+            _ => None,
+        }
+    }
+
     /// True if it never continues with a next step.
     pub fn is_final(&self) -> bool {
         matches!(self, Self::Go(_) | Self::GoVariable(_) | Self::Directory(_))

@@ -47,6 +47,8 @@ const EXPIRY_DIGITS_MAX: usize = 6;
 const ANSWER_WORDS: usize = 40;
 /// How many words away a mention of a card still counts as context: about a minute of speech.
 const CONTEXT_WORDS: usize = 150;
+/// The maximum number of words between two groups of a card number, including the other speaker's read-back.
+const GROUP_GAP_WORDS: usize = 12;
 /// How many words count as adjacent: the length of a short interjection, or the distance between a noun and its verb.
 const NEAR_WORDS: usize = 4;
 
@@ -61,7 +63,7 @@ pub fn mask_card_data(utterances: &mut [Utterance], digits_min: usize) {
         .numbers
         .iter()
         .filter(|number| number.words.iter().any(|at| masks.contains_key(&dialogue.words[*at].position())));
-    for number in dialogue.card_data(card_numbers.collect()) {
+    for number in dialogue.card_data(card_numbers.collect(), digits_min) {
         let words = number.words.iter().map(|at| &dialogue.words[*at]);
         masks.extend(words.map(|word| (word.position(), (word.bytes.end, word.digits))));
     }
@@ -131,7 +133,7 @@ impl Dialogue {
     }
 
     /// Adds expiry dates, security codes and their repetitions to the card numbers.
-    fn card_data<'d>(&'d self, mut found: BTreeSet<&'d SpokenNumber>) -> BTreeSet<&'d SpokenNumber> {
+    fn card_data<'d>(&'d self, mut found: BTreeSet<&'d SpokenNumber>, digits_min: usize) -> BTreeSet<&'d SpokenNumber> {
         let everywhere = |phrases: &'static str| self.find(phrases, 0..self.words.len());
         let mut mentions: BTreeSet<usize> = found.iter().map(|number| number.last).collect();
         mentions.extend(everywhere(CARD).chain(everywhere(CODE)).map(|cue| cue.start));
@@ -139,6 +141,7 @@ impl Dialogue {
             let around = cue.start.saturating_sub(CONTEXT_WORDS)..cue.end + CONTEXT_WORDS;
             mentions.range(around).next().is_some()
         };
+        found.extend(self.split_card_numbers(digits_min).filter(|group| is_near_card(&(group.first..group.last))));
         let mut expiries: BTreeSet<&SpokenNumber> = BTreeSet::new();
         for cue in everywhere(EXPIRY).filter(is_near_card) {
             let values = self.stated_before(&cue).into_iter().chain(self.answers(cue.end).next());
@@ -164,6 +167,19 @@ impl Dialogue {
             }
         }
         found
+    }
+
+    /// The groups of numbers that are dictated with words between them, as in "4111 1111, next is 1111 1111".
+    fn split_card_numbers(&self, digits_min: usize) -> impl Iterator<Item = &SpokenNumber> {
+        Speaker::ALL.into_iter().flat_map(move |speaker| {
+            let own = Vec::from_iter(self.numbers.iter().filter(|number| self.words[number.first].speaker == speaker));
+            let chains = own.chunk_by(|group, next| next.first - group.last <= GROUP_GAP_WORDS);
+            let is_long = |chain: &&[&SpokenNumber]| {
+                let digits = chain.iter().map(|group| group.digits);
+                digits.filter(|digits| *digits < digits_min).sum::<usize>() >= digits_min
+            };
+            Vec::from_iter(chains.filter(is_long).flatten().copied())
+        })
     }
 
     /// The occurrences of the phrases that start within a range of words. Digits may be attached, as in `CVV2`.

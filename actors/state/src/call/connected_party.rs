@@ -9,6 +9,7 @@ use strowger_model::call::{CallRow, Caller, DesiredLegState, LegRole, LegRow, Pr
 use strowger_model::call_state::CallState;
 use strowger_model::ids::{CustomerId, Extension};
 use strowger_model::limits;
+use strowger_model::site::CampaignSpec;
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -239,8 +240,11 @@ impl State {
         };
         // A campaign's callee cannot call a bare extension back.
         let is_bare_extension = call.from.extension.is_some() && default_number == call.from.number;
+        let is_foreign = |spec: &&CampaignSpec| {
+            site.is_some_and(|site| site.is_foreign_caller_id(spec, &default_number)) && self.has_level(4)
+        };
         let callback = campaign
-            .filter(|_| is_bare_extension && self.has_level(3))
+            .filter(|spec| is_bare_extension && self.has_level(3) || is_foreign(spec))
             .and_then(|spec| site?.campaign_callback_number(spec).cloned());
         let per_call_number = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
         PresentedCallerId {

@@ -37,6 +37,8 @@ impl State {
                 from: row.from,
                 to: room.name.clone(),
                 ended_at,
+                paused_epochs: row.paused_epochs,
+                is_silent: row.is_silent,
                 ..RecordingRow::empty(row.id, row.call, row.tenant, row.started_at)
             });
         }

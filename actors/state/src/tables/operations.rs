@@ -298,7 +298,9 @@ pub const SECRET: Declaration<()> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Until("their extension, phone, trunk, account or token is removed"),
+    retention: Retention::Until(
+        "their phone, account or token is removed; those of earlier site versions stay, for rollback",
+    ),
     on_restore: OnRestore::KeepRevoked,
 };
 

@@ -78,7 +78,7 @@ pub enum SiteVerb {
 /// Error code with which the server reports how many TTS prompts are still to be synthesised.
 const TTS_PENDING: &str = "SW0231";
 /// Likewise, how far a preview has got.
-const PREVIEW_PENDING: &str = "SW0232";
+pub(crate) const PREVIEW_PENDING: &str = "SW0232";
 
 /// Runs a site subcommand. `session` is lazy, because some subcommands work without a cluster.
 pub fn run(

@@ -201,6 +201,8 @@ fn predicted_effect(client: &Client, request: &SiteEdits) -> Result<Option<SiteP
     let change: SiteChange = match retry_while_pending(|| client.send(ops::site_edit().json(), &request), |_| {}) {
         // An older node refuses the field.
         Err(failure) if failure.status() == Some(400) => return Ok(None),
+        // The replay gets no CPU on an overloaded node, which is when an edit may be most urgent.
+        Err(Failure::Api { problem, .. }) if problem.code == crate::cli::PREVIEW_PENDING => return Ok(None),
         response => client.decode(&response?)?,
     };
     Ok(change

@@ -378,7 +378,7 @@ impl<'r> Engine<'r> {
             call.is_counted = true;
             self.run.count_cdr(cdr);
             if call.party.recorded.is_some() {
-                self.run.trace(call.party.attempt.0, cdr);
+                self.run.trace(call.party.attempt.0, cdr, call.has_failed_step);
             }
         }
         result.reply

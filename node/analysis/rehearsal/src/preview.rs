@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jiff::tz::TimeZone;
 use strowger_model::ids::{Extension, QueueName};
 use strowger_model::site::preview::{QueueResult, Reroute, SitePreview};
-use strowger_model::site::{Site, TrunkSpec};
+use strowger_model::site::{DigitRule, FlowStep, LookupSpec, Site, TrunkSpec};
 use strowger_site::ParsedSite;
 use strowger_state::site_preview::PreviewInput;
 
@@ -102,14 +102,40 @@ fn notes(input: &PreviewInput<'_>, history: &History) -> Vec<String> {
             list(added.map(|agent| agent.as_str()))
         ));
     }
-    let is_new = |(name, spec): &(&_, &strowger_model::site::LookupSpec)| {
+    let is_new = |(name, spec): &(&_, &LookupSpec)| {
         active.lookups.get(*name).is_none_or(|old| old.fields != spec.fields || old.from != spec.from)
     };
     let lookups = new.lookups.iter().filter(is_new).map(|(name, _)| name.as_str());
-    if lookups.clone().next().is_some() {
-        notes.push(format!("new or changed lookups are not queried: {}", list(lookups)));
+    let flows = new.flows.iter().filter(|(name, flow)| {
+        active.flows.get(*name).is_some_and(|old| !checks(&flow.steps).is_subset(&checks(&old.steps)))
+    });
+    let trunks = active.trunks.iter().filter(|(name, old)| {
+        new.trunks.get(*name).is_some_and(|new| TrunkSpec { channels: old.channels, ..new.clone() } != **old)
+    });
+    for (note, names) in [
+        ("new or changed lookups are not queried", Vec::from_iter(lookups)),
+        (
+            "new or changed lookup keys and secure inputs are not checked, in flow",
+            flows.map(|(name, _)| name.as_str()).collect(),
+        ),
+        (
+            "SIP settings are not checked, so run `strowger trunk test` after the change",
+            trunks.map(|(name, _)| name.as_str()).collect(),
+        ),
+    ] {
+        notes.extend((!names.is_empty()).then(|| format!("{note}: {}", list(names))));
     }
     notes
+}
+
+/// What a flow asks of other systems or of a caller's secrets. A recorded result holds only while these stay.
+fn checks(steps: &[FlowStep]) -> BTreeSet<String> {
+    let check = |step: &FlowStep| match (step, step.secret_rule()) {
+        (FlowStep::Lookup(step), _) => Some(format!("{} {}", step.lookup, step.key)),
+        (_, Some(DigitRule::Checked(check))) => Some(format!("{check:?}")),
+        _ => None,
+    };
+    steps.iter().filter_map(check).collect()
 }
 
 fn queue_result(site: &Site, run: &Run, name: &QueueName) -> QueueResult {

@@ -19,6 +19,8 @@ pub struct RecordedCall {
     scripts: Vec<Script>,
     /// The input to each, in order.
     inputs: Vec<(Script, String)>,
+    /// Each flow that asked for secrets, with its rules for them in the active site, and the number accepted.
+    codes: Vec<(Script, Vec<DigitRule>, usize)>,
     data: Variables,
     /// The variables that those flows ask for or look up, and that got no value.
     unanswered: Vec<String>,
@@ -35,7 +37,13 @@ impl RecordedCall {
             .clone()
             .flat_map(|session| steps(active, &session.script))
             .flat_map(|step| variables(active, step));
+        let codes = sessions.clone().filter_map(|session| {
+            let rules = steps(active, &session.script).iter().filter_map(FlowStep::secret_rule);
+            let accepted = usize::from(session.codes_accepted?);
+            Some((session.script.clone(), rules.cloned().collect(), accepted))
+        });
         Self {
+            codes: codes.collect(),
             id: cdr.call,
             from: cdr.from.clone(),
             is_internal: cdr.trunk.is_none(),
@@ -67,6 +75,9 @@ impl RecordedCall {
         let values: Variables =
             names.iter().filter_map(|name| Some((name.clone(), self.data.get(name)?.clone()))).collect();
         let is_unanswered = names.iter().any(|name| self.unanswered.contains(name));
+        if let Some(failure) = self.secret_failure(site, run) {
+            return Some(failure);
+        }
         match (step, expected) {
             (_, ExpectedInput::Lookup | ExpectedInput::SecureDtmf(_)) if !values.is_empty() => {
                 Some(IvrInput::Found(values))
@@ -90,6 +101,22 @@ impl RecordedCall {
             }
             _ => None,
         }
+    }
+
+    /// The input of a caller who did not pass this secret step, or whose digits its new rule cannot accept.
+    fn secret_failure(&self, site: &Site, run: &ScriptRun) -> Option<IvrInput> {
+        let (earlier, rest) = steps(site, &run.script).split_at_checked(run.step)?;
+        let new = rest.first()?.secret_rule()?;
+        let sessions = self.codes.iter().filter(|(script, ..)| *script == run.script);
+        let (_, rules, accepted) = sessions.max_by_key(|(.., accepted)| *accepted)?;
+        let position = earlier.iter().filter_map(FlowStep::secret_rule).count();
+        let is_rejected = match (rules.get(position)?, new) {
+            _ if position >= *accepted => return Some(IvrInput::NoInput),
+            (DigitRule::Checked(old), DigitRule::Checked(new)) => old.max < new.min || new.max < old.min,
+            (DigitRule::Code(old), DigitRule::Code(new)) => old != new,
+            _ => false,
+        };
+        is_rejected.then_some(IvrInput::Code { is_valid: false })
     }
 
     /// The script whose input applies to this one: itself, or the other menu of a canary.

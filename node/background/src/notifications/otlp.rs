@@ -52,10 +52,14 @@ fn nanoseconds(time: &Value) -> Option<String> {
     Some(text(time).parse::<jiff::Timestamp>().ok()?.as_nanosecond().to_string())
 }
 
-/// The scalar fields, except free text, which a trace store is not meant to hold.
+/// The scalar fields, except free text and callers' input, which a trace store is not meant to hold.
 fn attributes(fields: &Value) -> Vec<Value> {
-    let scalars =
-        fields.as_object().into_iter().flatten().filter(|(name, _)| *name != "note").filter_map(|(name, value)| {
+    let scalars = fields
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, _)| !matches!(name.as_str(), "note" | "keys"))
+        .filter_map(|(name, value)| {
             let value = match value {
                 Value::String(text) => json!({"stringValue": text}),
                 Value::Bool(flag) => json!({"boolValue": flag}),

@@ -313,7 +313,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "\"+4930123450\"",
         "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
          can call back. Defaults to the agent's normal caller ID, or to the queue's number if that would be \
-         a bare extension or the call has no agent",
+         a bare extension or another client's number",
         |campaign| bind::caller_id(&mut campaign.caller_id),
     ).since(1)
     .details(

@@ -29,6 +29,10 @@ pub struct Difference {
     pub agents: BTreeSet<AgentId>,
     /// Queues removed or changed.
     pub queues: BTreeSet<QueueName>,
+    /// Conference rooms removed or changed.
+    pub rooms: BTreeSet<String>,
+    /// Trunks removed or changed.
+    pub trunks: BTreeSet<strowger_model::ids::TrunkName>,
 }
 
 pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
@@ -72,7 +76,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("keyword rule", &[transcription::KEYWORD], |site| &site.keywords);
     diff.section("training scenario", &[training::TRAINING], |site| &site.training);
     diff.section("parking slot", &[parking::PARK], |site| &site.parking);
-    diff.section("conference room", &[room::ROOM], |site| &site.rooms);
+    let rooms = diff.section("conference room", &[room::ROOM], |site| &site.rooms);
     diff.map("hours", &before.hours, &new.hours, |spec| {
         let mut fields = fields(&[hours::HOURS], spec);
         fields.push(("holidays", hours::format_holidays(spec)));
@@ -99,7 +103,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     diff.section("webhook", &[webhook::WEBHOOK], |site| &site.webhooks);
     diff.section("mailbox", &[mailbox::MAILBOX], |site| &site.mailboxes.all);
     let agents = diff.section("agent", &[acd::AGENT], |site| &site.agents);
-    diff.section("trunk", tables::TRUNK, |site| &site.trunks);
+    let trunks = diff.section("trunk", tables::TRUNK, |site| &site.trunks);
     diff.singleton("provisioning", &[provisioning::PROVISIONING], |site| &site.provisioning);
     diff.singleton("feature_codes", &[codes::CODES], |site| &site.codes);
     diff.singleton("privacy", &[privacy::PRIVACY], |site| &site.privacy);
@@ -112,7 +116,7 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         diff.lines.push("~ agents: reordered".to_owned());
     }
     diff_lists(&mut diff);
-    Difference { lines: truncate_lines(diff.lines), extensions, agents, queues }
+    Difference { lines: truncate_lines(diff.lines), extensions, agents, queues, rooms, trunks }
 }
 
 fn client_fields(spec: &ClientSpec) -> Fields {

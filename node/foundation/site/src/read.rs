@@ -244,7 +244,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     .since(1)
     .details(
         "To add an extension, add a row such as `1021,PASSWORD,Anna Meyer`. Every apply restores the passwords that \
-         the file lists, so update it after `strowger extension reset-password`.",
+         the file lists, except those that `strowger extension reset-password` has replaced.",
     )
     .alternative_to("range"),
     users::NAME,

@@ -28,6 +28,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     lines.extend(missing_country(site));
     lines.extend(unpaired_ipv4_addresses(site));
     lines.extend(incomplete_caller_ids(site));
+    lines.extend(foreign_caller_ids(site));
     lines.extend(site.trunks.iter().filter(|(_, trunk)| trunk.codecs == [Codec::G729]).map(|(name, _)| {
         format!("trunk {name} has only G.729, so its calls cannot use queues, IVR, voicemail or recording: add G.711")
     }));
@@ -36,6 +37,22 @@ pub fn warnings(site: &Site) -> Vec<String> {
     let numbers = site.numbers.keys().chain(slots_and_rooms).map(String::as_str);
     lines.extend(typos::typo_warnings(extensions.chain(numbers)));
     lines
+}
+
+/// Campaigns that have no number of their own to present instead of another client's.
+fn foreign_caller_ids(site: &Site) -> impl Iterator<Item = String> {
+    let unnumbered = site
+        .records
+        .campaigns
+        .iter()
+        .filter(|(_, spec)| spec.caller_id.is_none() && site.campaign_callback_number(spec).is_none());
+    unnumbered.filter_map(|(name, spec)| {
+        let number = site.trunks.values().find_map(|trunk| match &trunk.caller_id {
+            CallerId::Fixed(number) => site.is_foreign_caller_id(spec, number).then_some(number),
+            CallerId::Passthrough { .. } => None,
+        })?;
+        Some(format!("campaign {name} may present {number}, which is another client's: give it a `caller_id`"))
+    })
 }
 
 /// The warning for e-mail recipients, for use when the node file has no SMTP server.

@@ -49,6 +49,9 @@ pub struct Recording {
     /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,
+    /// True if all or part of it is silence, because a party supported only G.729.
+    #[serde(default)]
+    pub silent: bool,
     /// Duration available on running nodes; in lists, the stored duration. `null` if no node has the audio.
     #[serde(default)]
     pub length_ms: Option<u64>,

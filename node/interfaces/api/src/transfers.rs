@@ -25,6 +25,9 @@ pub struct Transfer {
     /// The consult call of an attended transfer.
     #[serde(default)]
     pub consult: Option<String>,
+    /// True if `by` did not request it: the caller was rerouted after a lost phone, a forced logout or a hold timeout.
+    #[serde(default)]
+    pub automatic: bool,
 }
 
 /// A failed call forward.

@@ -134,27 +134,12 @@ mod tests {
         let (old, new) = (vault(1), vault(2));
         let id = RecordingId(7);
         let row = RecordingRow {
-            id,
-            call: CallId(1),
-            tenant: TenantId::from("acme"),
-            from: String::new(),
-            to: String::new(),
-            queue: None,
-            queues: BTreeSet::new(),
-            agents: BTreeSet::new(),
-            started_at: TimeMs(0),
             ended_at: Some(TimeMs(9)),
             is_held: true,
-            review: None,
             key: old.new_audio_key(id),
             replicas: BTreeSet::from([NodeId(1)]),
             samples: 9,
-            is_message: false,
-            campaign_queue: None,
-            training: None,
-            archive: None,
-            variable: None,
-            client: None,
+            ..RecordingRow::empty(id, CallId(1), TenantId::from("acme"), TimeMs(0))
         };
         let key = old.open_audio_key(id, &row.key).expect("key decrypts");
         let sealed = key.seal(b"place", b"sound");

@@ -49,6 +49,7 @@ fn ivr_session(from: TimeMs, to: TimeMs, choice: &str) -> IvrSession {
         inputs: vec!["1".to_owned(), choice.to_owned()],
         is_retrieval: false,
         bots: Vec::new(),
+        codes_accepted: None,
     }
 }
 

@@ -108,6 +108,9 @@ fn g729_passes_through_until_its_audio_is_needed() {
         }
         call.hang_up();
         eventually(DEADLINE, "the call ends", || cluster.command_list(&["call", "list"]).is_empty().then_some(()));
+        let recordings = cluster.command_list(&["recording", "list"]);
+        let recording = recordings.iter().find(|recording| recording["call"] == id).expect("a recording");
+        assert_eq!(recording["silent"], payload_types.len() == 1, "{recording}");
     }
     eventually(DEADLINE, "the alarm clears", || {
         (!cluster.command(&["alarm", "list"]).1.contains("SW0656")).then_some(())

@@ -21,7 +21,7 @@ impl Engine {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
         let peer = call.peers(lost.id).find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
-        let (site, tenant, now) = (self.site(&call.tenant)?, call.tenant.clone(), self.state.meta.now);
+        let (site, tenant) = (self.site(&call.tenant)?, call.tenant.clone());
         let queue = call.attribution().queue();
         let queue = queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
         let peer = peer.id;
@@ -30,7 +30,7 @@ impl Engine {
         let lost_agent =
             call.legs.iter().filter(|leg| leg.recovery_until.is_some()).find_map(|leg| self.agent_of_leg(call, leg));
         if let Some((agent, queue)) = agent.or(lost_agent).zip(queue.cloned()) {
-            self.detach_peer(id, peer, Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now));
+            self.detach_peer(id, peer, self.automatic_transfer(lost.id, agent.as_str(), format!("queue:{queue}")));
             self.event("call.requeued", id, [("agent", agent.as_str().into())]);
             self.enter_queue_head(id, queue);
             self.phone_failed(&(tenant, agent), Cause::NO_RESPONSE);
@@ -41,7 +41,7 @@ impl Engine {
         };
         let key = (tenant, extension.clone());
         let target = self.state.forwarding.get(&key)?.target_for(ForwardWhen::NoAnswer)?.to_owned();
-        self.detach_peer(id, peer, Transfer::new(lost.id, extension.to_string(), target, now));
+        self.detach_peer(id, peer, self.automatic_transfer(lost.id, extension.as_str(), target));
         self.restart_ring_timeout(id);
         if !self.try_forward(id, &key, ForwardWhen::NoAnswer, None) {
             self.announce_failure(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
@@ -90,7 +90,7 @@ impl Engine {
         let call = self.state.calls.get(&id)?;
         let owner = self.party_at(call, lost).extension?;
         let is_own_mailbox = self.served_party(call).extension.as_ref() == Some(&owner);
-        let transfer = Transfer::new(lost.id, owner.to_string(), format!("mailbox:{owner}"), self.state.meta.now);
+        let transfer = self.automatic_transfer(lost.id, owner.as_str(), format!("mailbox:{owner}"));
         let key = (call.tenant.clone(), owner);
         if is_own_mailbox || call.transfers.len() >= limits::TRANSFERS_PER_CALL || !self.has_mailbox(&key) {
             return None;

@@ -563,6 +563,7 @@ impl Engine {
         let site = self.site(&call.tenant);
         let ivr = site.and_then(|site| Ivr::from_run(&run, &next, recording, site));
         let is_survey = call.is_in_survey();
+        let asks_for_secret = stays_in_ivr && self.has_level(4) && site.is_some_and(|site| run.asks_for_secret(site));
         let answers = site.filter(|_| is_survey).map(|site| run.collected_values(site));
         let call = self.state.calls.get_mut(&id)?;
         call.prompts = run.prompt;
@@ -570,7 +571,10 @@ impl Engine {
             survey.answers = answers;
             survey.is_over = !stays_in_ivr;
         }
-        let is_new_session = call.track_ivr_session(Some(&run.script).filter(|_| stays_in_ivr), now);
+        let is_new_session = call.track_ivr_session(stays_in_ivr.then_some(&run.script), now);
+        if let Some(session) = call.menus.last_mut().filter(|_| asks_for_secret) {
+            session.codes_accepted.get_or_insert(0);
+        }
         let is_answered = call.caller().is_some_and(|leg| leg.observed == ObservedLegState::Answered);
         match (next, ivr) {
             (IvrAction::Play | IvrAction::Lookup | IvrAction::Record | IvrAction::Bot, Some(ivr)) => {

@@ -46,12 +46,18 @@ impl Engine {
         let Some(site) = self.site(&tenant).cloned() else {
             return;
         };
+        let is_code_accepted =
+            matches!(input, IvrInput::Code { is_valid: true } | IvrInput::Found(_)) && run.asks_for_secret(&site);
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         let IvrTransition { chosen, next } = if ivr.matches_site(&site) {
             run.handle_input(&site, &is_open, input)
         } else {
             run.restart(&site, &is_open)
         };
+        let session = self.state.calls.get_mut_untracked(&id).and_then(|call| call.menus.last_mut());
+        if let Some(count) = session.and_then(|session| session.codes_accepted.as_mut()) {
+            *count = count.saturating_add(is_code_accepted.into());
+        }
         if let Some(digits) = chosen {
             self.record_menu_choice(id, digits);
             self.remember_menu(id, &run);

@@ -515,4 +515,6 @@ fn transferred_customer_is_requeued_if_agent_phone_fails() {
     assert_bridged(&world, consult, customer, second);
     world.end_leg(consult, second, Cause::NO_RESPONSE);
     assert_eq!(world.call_state(consult), "queued");
+    let transfers = world.row(consult).transfers;
+    assert_eq!(Vec::from_iter(transfers.iter().map(|transfer| transfer.is_automatic)), [false, true]);
 }

@@ -284,6 +284,24 @@ fn agent_first_call_presents_the_queue_number_as_caller_id() {
 }
 
 #[test]
+fn campaign_does_not_present_another_clients_number() {
+    for (owned, expected) in [("+4930100", "4008"), ("+4930999", "+4930100")] {
+        let mut world = world_with(|site, _| {
+            site.numbers.retain(|number, _| number == "4008");
+            site.clients.entry("zeta".into()).or_default().numbers.insert(owned.to_owned());
+            for trunk in site.trunks.values_mut() {
+                trunk.caller_id = strowger_model::site::CallerId::Fixed("+4930100".to_owned());
+            }
+        });
+        add(&mut world, NUMBERS[0]);
+        let call = ring_next_call(&mut world);
+        let row = world.row(call);
+        let role = &row.leg(customer_leg(&world, call)).expect("ringing").role;
+        assert_eq!(world.state(|state| state.presented_caller_id(&row, role).number), expected);
+    }
+}
+
+#[test]
 fn raising_a_cap_releases_only_the_leads_that_it_delayed() {
     // Each case sets one cap: the tenant's weekly cap, the campaign's weekly cap or the daily cap.
     for caps in [(Some(1), None, 9), (None, Some(1), 9), (None, None, 1)] {

@@ -197,8 +197,13 @@ fn recording_continues_across_failover() {
     assert_eq!(after.recording, before.recording);
     assert!(after.epoch > before.epoch);
     assert_eq!(after.customers, before.customers);
+    assert_eq!(record(&mut world, call, false), Reply::Done);
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.run();
     world.caller_hangs_up(call);
-    assert_eq!(recordings(&world).len(), 1);
+    let paused = Vec::from_iter(recordings(&world).into_iter().map(|row| Vec::from_iter(row.paused_epochs)));
+    assert_eq!(paused, [[after.epoch]], "only the second failover fell into a pause");
 }
 
 #[test]

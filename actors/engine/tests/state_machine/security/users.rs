@@ -200,6 +200,22 @@ fn softphone_registration_ends_with_its_session() {
 }
 
 #[test]
+fn disabling_a_user_requeues_the_caller_on_her_softphone_but_not_on_her_desk_phone() {
+    for (phone, is_requeued) in [("sip:1001@browser", true), ("sip:1001@desk", false)] {
+        let mut world = world();
+        register_both(&mut world);
+        world.sign_in("amy");
+        let call = world.call("anonymous", "4008");
+        let leg = world.leg_at(call, phone);
+        world.answer_leg(call, leg);
+        change(&mut world, UserChange::Disable);
+        world.run();
+        let row = world.row(call);
+        assert_eq!((row.is_waiting(), row.leg(leg).expect("a leg").is_live()), (is_requeued, !is_requeued), "{phone}");
+    }
+}
+
+#[test]
 fn disabled_user_cannot_log_in_or_hot_desk() {
     let mut world = world();
     world.register("1002", "desk", 3_600);

@@ -125,6 +125,11 @@ fn expiry_dates_and_security_codes_are_masked() {
         ("Le cryptogramme ?|trois deux un", "Le cryptogramme ?|* * *"),
         ("El código de seguridad es 321, pedido 4711", "El código de seguridad es ***, pedido 4711"),
         ("O código de segurança é 654", "O código de segurança é ***"),
+        ("My card is 4111 1111, next is 1111 1111", "My card is **** ****, next is **** ****"),
+        (
+            "Die Kartennummer?|4111 und dann 1111|Weiter|dann 1111 und zuletzt 1111",
+            "Die Kartennummer?|**** und dann ****|Weiter|dann **** und zuletzt ****",
+        ),
         ("737 is the security code", "*** is the security code"),
         ("My card expires 12/29. Come on 5 March", "My card expires **/**. Come on 5 March"),
         ("信用卡有效期？|二九年十二月|背面后三位？|七三七", "信用卡有效期？|**年**月|背面后三位？|***"),
@@ -140,6 +145,7 @@ fn expiry_dates_and_security_codes_are_masked() {
 fn ordinary_dates_and_numbers_are_not_masked() {
     for (text, digits_min) in [
         ("It expires on 12/29", 12),
+        ("Orders 4711 and also 4712, then maybe 4713", 12),
         ("I paid by card on 12/29, 737 euros", 12),
         ("I pay by card.|Fine. Your contract expires in March 2027", 12),
         ("We never ask for the security code. Your order is 4711", 12),

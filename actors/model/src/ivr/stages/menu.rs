@@ -142,6 +142,7 @@ impl CallRow {
             inputs: Vec::new(),
             is_retrieval: false,
             bots: Vec::new(),
+            codes_accepted: None,
         };
         push_bounded(&mut self.menus, limits::MENUS_PER_CALL, session);
         true

@@ -86,8 +86,9 @@ contact_table! {
         hold_s: Real = seconds(hold_ms(cdr)),
         /// The wrap-up time (ACW) of all its agents.
         wrap_up_s: Real = seconds(wrap_up_ms(cdr)),
-        /// Transfers, not counting the one to a survey.
-        transfers: Integer = cdr.transferred_periods().count().saturating_sub(cdr.survey.is_some().into()),
+        /// Transfers, not counting the one to a survey, or automatic ones such as a requeue after a lost phone.
+        transfers: Integer = cdr.transfers.iter().filter(|transfer| transfer.period.is_some() && !transfer.is_automatic)
+            .count().saturating_sub(cdr.survey.is_some().into()),
         /// The trunk on which it arrived.
         inbound_trunk: Text = cdr.trunk.as_ref().filter(|_| cdr.direction() != CdrDirection::Out),
         /// The trunk that answered, or was tried last.

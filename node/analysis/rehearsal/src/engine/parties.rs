@@ -5,10 +5,11 @@ use strowger_model::call_state::CallState;
 use strowger_model::command::{Action, Observation};
 use strowger_model::ids::{CallId, LegId, QueueName};
 use strowger_model::ivr::flow::{ExpectedInput, IvrInput};
+use strowger_model::site::FlowStep;
 
 use super::{Engine, Event, EventQueue};
 use crate::RehearseOptions;
-use crate::ivr::take_dtmf;
+use crate::ivr::{steps, take_dtmf};
 use crate::recorded_call::RecordedCall;
 use crate::routes::Route;
 use crate::site::ModelSite;
@@ -84,6 +85,8 @@ pub struct LiveCall<'r> {
     dtmf_left: &'r str,
     /// A bit for each recorded input that has been replayed.
     used_inputs: u64,
+    /// The last IVR step rejected the caller's input, or found nothing for it.
+    pub has_failed_step: bool,
 }
 
 impl<'r> LiveCall<'r> {
@@ -98,6 +101,7 @@ impl<'r> LiveCall<'r> {
             abandons_at: None,
             dtmf_left: party.dtmf,
             used_inputs: 0,
+            has_failed_step: false,
         }
     }
 
@@ -209,12 +213,13 @@ impl<'r> LiveCall<'r> {
         let expects_dtmf =
             matches!(expected, ExpectedInput::Digit | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_));
         let known = match self.party.recorded {
-            Some(recorded) => recorded
-                .answer(&model.site, &ivr.run, &expected, &mut self.used_inputs)
-                .filter(|answer| *answer != IvrInput::NoInput || caller.unqueued_ms.is_none()),
+            Some(recorded) => recorded.answer(&model.site, &ivr.run, &expected, &mut self.used_inputs),
             None => take_dtmf(&mut self.dtmf_left, &expected),
         };
         let answer = match (known, caller.unqueued_ms) {
+            (Some(IvrInput::NoInput), Some(length)) if self.party.recorded.is_some() => {
+                return (now.max(caller.at + length), None);
+            }
             (Some(answer), _) => answer,
             (None, Some(length)) if expects_dtmf || ivr.bot.is_some() => {
                 return (now.max(caller.at + length), None);
@@ -227,6 +232,12 @@ impl<'r> LiveCall<'r> {
                 return (prompt_end, None);
             }
             (None, _) => route.navigator.answer(&model.site, &ivr.run),
+        };
+        self.has_failed_step = match (steps(&model.site, &ivr.run.script).get(ivr.run.step), &answer) {
+            (Some(FlowStep::Collect(collect)), IvrInput::Digits(digits)) => collect.accepted_value(digits).is_none(),
+            (Some(FlowStep::Collect(_) | FlowStep::Lookup(_)), IvrInput::NoInput | IvrInput::NotFound) => true,
+            (_, IvrInput::Code { is_valid }) => !is_valid,
+            _ => false,
         };
         let at = match &answer {
             _ if expected == ExpectedInput::Lookup => now + LOOKUP_MS,

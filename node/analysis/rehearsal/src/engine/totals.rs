@@ -128,8 +128,8 @@ impl Run {
         }
     }
 
-    pub(super) fn trace(&mut self, index: usize, cdr: &CdrRow) {
-        self.destinations.insert(index, destination(cdr));
+    pub(super) fn trace(&mut self, index: usize, cdr: &CdrRow, has_failed_step: bool) {
+        self.destinations.insert(index, destination(cdr, has_failed_step));
         for mark in &cdr.canaries {
             let variant = self.variants.entry((mark.name.clone(), mark.script.to_string())).or_insert_with_key(
                 |(canary, script)| VariantResult {
@@ -172,7 +172,7 @@ impl Run {
 }
 
 /// Where routing took a call, before any transfer. A caller who abandons a queue has still reached it.
-fn destination(cdr: &CdrRow) -> String {
+fn destination(cdr: &CdrRow, has_failed_step: bool) -> String {
     let is_final = |_: &&QueueName| {
         cdr.disposition != Disposition::Overflowed
             && cdr.exits.last().is_none_or(|exit| Some(exit.at.before(exit.waited_ms)) != cdr.queued_at)
@@ -190,7 +190,9 @@ fn destination(cdr: &CdrRow) -> String {
         (Some(queue), ..) => format!("queue:{queue}"),
         (_, Some(last), _) if !last.script.is_ivr() => last.script.to_string(),
         (_, _, Some(phone)) => phone,
-        (_, Some(_), _) if cdr.cause != Cause::CLOSED => Outcome::Ivr.as_destination().to_owned(),
+        (_, Some(last), _) if cdr.cause != Cause::CLOSED => {
+            format!("{} in {}", if has_failed_step { "failed input" } else { "hang-up" }, last.script)
+        }
         _ if cdr.answered_at.is_some() => "conference or feature".to_owned(),
         _ => Outcome::from_cdr(cdr).as_destination().to_owned(),
     }

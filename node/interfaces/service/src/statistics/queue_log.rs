@@ -367,7 +367,7 @@ fn connect_and_end_events(
     let leg = offer_leg(cdr, answer.agent.as_ref(), answered_at);
     let id = leg.map(|leg| unique_id(leg.started_at, leg.id)).unwrap_or_default();
     let ring_s = leg.map_or(0, |leg| answered_at.since(leg.started_at) / 1_000);
-    let transfer = cdr.transfers.iter().find_map(|transfer| {
+    let transfer = cdr.transfers.iter().filter(|transfer| !transfer.is_automatic).find_map(|transfer| {
         let period = transfer.period.as_ref().filter(|period| period.queued_at == Some(wait.start))?;
         Some((transfer, answered_at.plus(period.talk_ms)))
     });

@@ -89,6 +89,13 @@ pub struct Layout {
 impl Layout {
     /// Merges the chunk lists of all nodes.
     pub fn from_chunks(found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>) -> Self {
+        Self::with_pauses(found, &BTreeSet::new())
+    }
+
+    fn with_pauses(
+        found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>,
+        paused_epochs: &BTreeSet<u32>,
+    ) -> Self {
         let mut known: BTreeMap<(u32, u64), StoredChunk> = BTreeMap::new();
         let mut epoch_starts: BTreeMap<u32, u64> = BTreeMap::new();
         for (node, chunks) in found {
@@ -111,7 +118,8 @@ impl Layout {
                 continue;
             }
             if let Some((previous_epoch, end)) = last {
-                layout.add_gap(at.saturating_sub(end), previous_epoch != epoch);
+                let is_failover = previous_epoch != epoch && !paused_epochs.contains(&previous_epoch);
+                layout.add_gap(at.saturating_sub(end), is_failover);
             }
             last = Some((epoch, at + samples));
             layout.chunks.push(LayoutChunk { offset: layout.samples, samples, replicas });
@@ -230,7 +238,7 @@ impl Layout {
         }
         let mut found = requests.join_all().await;
         found.sort_by_key(|(node, _)| (*node != local_node, *node));
-        let mut layout = Self::from_chunks(found);
+        let mut layout = Self::with_pauses(found, &row.paused_epochs);
         layout.mark_shortfall(row.samples);
         layout
     }
@@ -397,6 +405,14 @@ mod tests {
         let gap = layout.gaps.first().expect("one gap");
         assert_eq!((gap.offset, gap.samples), (32 * 800, 1_000 * 800));
         assert_eq!((layout.gaps.len(), gap.reason), (1, GapReason::Pause));
+    }
+
+    #[test]
+    fn pause_across_a_failover_is_a_pause() {
+        let chunks = numbered(&[(1, 0), (2, 600), (3, 650)]);
+        let layout = Layout::with_pauses([(1, chunks)], &BTreeSet::from([1]));
+        let reasons: Vec<GapReason> = layout.gaps.iter().map(|gap| gap.reason).collect();
+        assert_eq!(reasons, [GapReason::Pause, GapReason::Failover]);
     }
 
     #[test]

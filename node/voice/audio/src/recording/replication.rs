@@ -486,27 +486,11 @@ mod tests {
     /// A recording of 100 samples with registered replicas on the given nodes.
     fn row(replicas: &[u64]) -> RecordingRow {
         RecordingRow {
-            id: RecordingId(1),
-            call: CallId(1),
-            tenant: TenantId::from("acme"),
-            from: String::new(),
-            to: String::new(),
-            queue: None,
-            queues: BTreeSet::new(),
-            agents: BTreeSet::new(),
-            started_at: TimeMs(0),
             ended_at: Some(TimeMs(9)),
-            is_held: false,
-            review: None,
             key: vec![1],
             replicas: replicas.iter().copied().map(NodeId).collect(),
             samples: 100,
-            is_message: false,
-            campaign_queue: None,
-            training: None,
-            archive: None,
-            variable: None,
-            client: None,
+            ..RecordingRow::empty(RecordingId(1), CallId(1), TenantId::from("acme"), TimeMs(0))
         }
     }
 

@@ -58,8 +58,8 @@ pub(super) struct Progress {
     cseq: AtomicU32,
     /// Requests an immediate REGISTER.
     pub(super) probe: Notify,
-    /// The number of such requests whose result has been reported.
-    pub(super) probes_done: AtomicU32,
+    /// The number of such requests whose result has been committed, and the last result.
+    pub(super) probed: Mutex<(u32, RegistrationState)>,
 }
 
 impl RegisterProgress {
@@ -232,7 +232,8 @@ impl RegistrationClient {
             // The answer to a challenge is due at once.
             if is_probing && is_committed && registrant.due().is_none_or(|due| due > Instant::now()) {
                 is_probing = false;
-                self.progress.probes_done.fetch_add(1, Ordering::Relaxed);
+                let mut probed = self.progress.probed.lock();
+                *probed = (probed.0.wrapping_add(1), registrant.state().clone());
             }
         }
         info!(trunk = %self.plan.trunk.1, "trunk unregistered");

@@ -1,5 +1,7 @@
 //! SCIM 2.0 (RFC 7644) for users. Groups are not provisioned: role mappings read them at login.
 
+use std::collections::BTreeSet;
+
 use axum::Json;
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
@@ -7,13 +9,13 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use strowger_api::ops::{self, JsonObject, ScimQuery};
 use strowger_model::command::Command;
-use strowger_model::security::access::Role;
+use strowger_model::security::access::{Role, TokenRow};
 use strowger_model::security::user::{DirectoryEntry, NewUser, RoleMapping, UserChange, UserRow};
 use strowger_platform::operator_error::code;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 use strowger_service::security::login::credentials::{check_name, normalise_name};
-use strowger_service::security::principal::set_audit_target;
+use strowger_service::security::principal::{Principal, set_audit_target};
 
 use crate::limits::PAGE_MAX;
 
@@ -207,8 +209,10 @@ pub async fn patch(reader: Reader, Path(id): Path<String>, Body(body): Body<Json
 
 pub async fn remove(reader: Reader, Path(id): Path<String>) -> Outcome {
     let user = find(&reader, &id)?;
+    // Deactivated first, so that the provider's retry finds the user if revoking a token fails.
+    store(&reader, user.clone(), Attributes { is_active: false, ..Attributes::of(&user) }).await?;
     set_audit_target(user.name());
-    reader.change_user(&user, UserChange::Remove).await?;
+    reader.change_user(&find(&reader, &id)?, UserChange::Remove).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -223,6 +227,9 @@ async fn store(reader: &Reader, mut user: UserRow, wanted: Attributes) -> Result
         reader.change_user(&user, change).await?;
         user = find(reader, &id)?;
     }
+    if !wanted.is_active {
+        revoke_tokens(reader, &user).await?;
+    }
     if wanted.entry != current.entry {
         reader.require_level(4, "SCIM")?;
         check_unique(reader, &wanted, Some(user.id))?;
@@ -231,6 +238,29 @@ async fn store(reader: &Reader, mut user: UserRow, wanted: Attributes) -> Result
         user = find(reader, &id)?;
     }
     Ok(resource(&user))
+}
+
+/// Revokes the tokens that a leaver may hold: those in their name or for their agent or extension, and those that they
+/// created, also through other tokens. Colleagues' phones and the provider's own token are spared.
+async fn revoke_tokens(reader: &Reader, user: &UserRow) -> Result<(), ApiError> {
+    let (own, mut creators) = (Principal::current()?.name, BTreeSet::from([user.name().to_owned()]));
+    let mut tokens = reader.list::<TokenRow>();
+    tokens.sort_by_key(|token| token.id);
+    for token in tokens.iter().filter(|token| !token.is_session && token.label() != own) {
+        let is_held = match (&token.spec.agent, &token.spec.extension) {
+            (None, None) => {
+                token.spec.name == user.name() || token.id.0 > user.id && creators.contains(&token.created_by)
+            }
+            (agent, extension) => (agent, extension) == (&user.access.agent, &user.access.extension),
+        };
+        if is_held {
+            creators.insert(token.label());
+            set_audit_target(&format!("{} (token {} revoked)", user.name(), token.label()));
+            reader.commit(&Command::TokenRevoke { token: token.id }).await?;
+            reader.wait_applied::<TokenRow>(&token.id, |row| row.is_none()).await;
+        }
+    }
+    Ok(())
 }
 
 fn check_unique(reader: &Reader, wanted: &Attributes, own: Option<u64>) -> Result<(), ScimError> {

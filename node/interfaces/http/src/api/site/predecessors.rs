@@ -52,7 +52,10 @@ pub(crate) fn withhold(context: &NodeContext, parsed: &mut ParsedSite, base: u64
             passed.push((Extension::from(handover.name), until));
         }
     }
-    apply(context, parsed, &passed, is_parsed)
+    let revoked = crate::api::pbx::sip_password::drop_revoked(context, parsed);
+    let mut withheld = apply(context, parsed, &passed, is_parsed);
+    withheld.warnings.extend(revoked);
+    withheld
 }
 
 /// Does the same for an extension that was just given to a portal user, in a site version of its own. Returns a warning.

@@ -11,7 +11,7 @@ use strowger_api as api;
 use strowger_api::ops::{Rollback, SiteQuery};
 use strowger_audio::speech::tts::static_prompts::SiteSynthesizer;
 use strowger_model::acd::agent::AgentState;
-use strowger_model::call::CallRow;
+use strowger_model::call::{CallRow, LegRole};
 use strowger_model::command::{Command, Reply, SiteApply, SiteDelta};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{Extension, TenantId};
@@ -278,8 +278,14 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
     let is_affected = |call: &&CallRow| {
         let queue = call.queue_entry.as_ref().is_some_and(|entry| difference.queues.contains(&entry.queue));
         let agent = call.agent.as_ref().is_some_and(|agent| difference.agents.contains(agent));
-        let caller = call.from.extension.as_ref();
-        queue || agent || caller.is_some_and(|extension| difference.extensions.contains(extension))
+        let caller = call.from.extension.as_ref().is_some_and(|extension| difference.extensions.contains(extension))
+            || call.from.trunk.as_ref().is_some_and(|trunk| difference.trunks.contains(trunk));
+        let callee = call.legs.iter().filter(|leg| leg.is_live()).any(|leg| match &leg.role {
+            LegRole::Extension(extension) => difference.extensions.contains(extension),
+            LegRole::Trunk(trunk, _) => difference.trunks.contains(trunk),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
+        });
+        queue || agent || caller || callee || call.room().is_some_and(|room| difference.rooms.contains(room))
     };
     let tenant_calls = state.calls.values().filter(|call| call.tenant == new.tenant);
     let calls = tenant_calls.filter(is_affected).count();

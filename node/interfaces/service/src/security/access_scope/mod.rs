@@ -793,27 +793,9 @@ mod tests {
             [(&["main"][..], true), (&["main", "sales"], true), (&["main", "support"], false), (&[], false)]
         {
             let row = RecordingRow {
-                id: RecordingId(1),
-                call: CallId(1),
-                tenant: TenantId::from("acme"),
-                from: String::new(),
-                to: String::new(),
                 queue: Some(QueueName::from("main")),
                 queues: queues(handled_in),
-                agents: BTreeSet::new(),
-                started_at: TimeMs(0),
-                ended_at: None,
-                is_held: false,
-                review: None,
-                key: Vec::new(),
-                replicas: BTreeSet::new(),
-                samples: 0,
-                is_message: false,
-                campaign_queue: None,
-                training: None,
-                archive: None,
-                variable: None,
-                client: None,
+                ..RecordingRow::empty(RecordingId(1), CallId(1), TenantId::from("acme"), TimeMs(0))
             };
             assert_eq!(scope.can_view_recording(&row), is_visible, "{handled_in:?}");
         }

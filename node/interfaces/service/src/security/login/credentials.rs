@@ -36,10 +36,10 @@ pub fn normalise_name(name: &str) -> String {
 
 /// Checks a normalised login name.
 pub fn check_name(name: &str) -> Result<(), OperatorError> {
-    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-@+".contains(c));
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._-@+'#".contains(c));
     if !is_plain || !name.starts_with(char::is_alphanumeric) || name.len() > TOKEN_NAME_BYTES {
         let next = format!(
-            "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ +, starting with a letter or digit"
+            "use up to {TOKEN_NAME_BYTES} bytes of letters, digits and . _ - @ + ' #, starting with a letter or digit"
         );
         return Err(OperatorError::new(code::BAD_REQUEST, format!("invalid user name \"{name:.80}\""), next));
     }

@@ -47,6 +47,7 @@ mod tests {
             inputs: vec![keys.to_owned()],
             is_retrieval: false,
             bots: Vec::new(),
+            codes_accepted: None,
         };
         let menus = [session(Script::Menu("main".into()), "2"), session(Script::Flow("birthday".into()), "19700101")];
         let data = call_data(&Variables::new(), &menus, &[]);

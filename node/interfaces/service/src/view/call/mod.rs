@@ -169,6 +169,7 @@ fn transfer(transfer: &Transfer) -> api::Transfer {
         queue: period.and_then(|period| Some(period.queue.as_ref()?.to_string())),
         agent: period.and_then(|period| Some(period.agent.as_ref()?.to_string())),
         consult: transfer.consult.map(|call| call.to_string()),
+        automatic: transfer.is_automatic,
     }
 }
 

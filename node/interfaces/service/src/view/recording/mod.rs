@@ -39,6 +39,7 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
         outcome: None,
         replicas: None,
         lost: false,
+        silent: row.is_silent,
         training: row.training.as_ref().map(|training| training.scenario.clone()),
         archived_as: row.archived().map(|object| object.name.clone()),
         length_ms: None,

@@ -7,7 +7,6 @@ mod causes;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -34,6 +33,7 @@ use crate::signalling::options;
 const DNS_WAIT: Duration = Duration::from_secs(7);
 /// A REGISTER that is already in flight may time out before ours does.
 const REGISTRATION_WAIT: Duration = Duration::from_secs(17);
+const APPLY_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Older REGISTER messages are left out of the report.
@@ -251,12 +251,24 @@ impl Test {
             return false;
         };
         let progress = self.shared.register_progress.of(&self.trunk);
-        let before = progress.probes_done.load(Ordering::Relaxed);
+        let before = progress.probed.lock().0;
         progress.probe.notify_one();
-        wait_for(REGISTRATION_WAIT, || (progress.probes_done.load(Ordering::Relaxed) != before).then_some(())).await;
-        // The result may be committed before this node has applied it.
-        sleep(POLL_INTERVAL).await;
-        let registration = self.shared.state.read().trunks.get(&self.trunk).and_then(|row| row.registration.clone());
+        let probed =
+            wait_for(REGISTRATION_WAIT, || Some(progress.probed.lock().clone()).filter(|last| last.0 != before));
+        let stored = || self.shared.state.read().trunks.get(&self.trunk).and_then(|row| row.registration.clone());
+        let registration = match probed.await {
+            // The result may be committed before this node has applied it.
+            Some((_, result)) => {
+                let applied = || {
+                    stored().filter(|row| {
+                        (row.is_up, row.failing_since.is_some()) == (result.is_registered, result.is_failing)
+                            && result.last_result.starts_with(&row.answer)
+                    })
+                };
+                wait_for(APPLY_WAIT, applied).await
+            }
+            None => stored().filter(|row| row.failing_since.is_some()),
+        };
         let Some(registration) = registration else {
             self.report(
                 "registration",
