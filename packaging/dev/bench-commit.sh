@@ -1,8 +1,5 @@
 #!/usr/bin/env bash
-# Prints the commit that `make bench` measures: the last one that could have changed the binaries.
-#
-# Other docs count, because the binaries embed some of them.
+# Prints the commit that `make bench` measures: the last one that changed the product's code or build.
 set -euo pipefail
 
-git log -1 --format=%H -- . ':!tests' ':(exclude,glob)*.md' ':!docs/internals' \
-    ':!docs/reference/benchmarks.md' ':!docs/operations/capacity.md'
+git log -1 --format=%H -- . ':!tests' ':!*.md' ':!docs/images' ':!packaging/dev' ':!packaging/release-checks.json'

@@ -1,18 +1,19 @@
 //! Support for `make bench`: decides which results may be published, and generates the documents that report them.
 
 mod capacity;
+mod chart;
 pub mod conditions;
 pub mod documents;
 mod guarded_stats;
 mod metric;
-pub mod store;
+pub mod section;
 #[cfg(test)]
 mod tests;
 
 pub use guarded_stats::{
     EFFECT_ROUNDS, Load, MetricValue, effect, maximum, median, median_percentile, p99_effect, percentile, ratio,
 };
-pub use metric::{BenchMetric, SectionResults, record, recorded};
+pub use metric::{BenchMetric, SectionResults, chart, record, recorded};
 
 use std::ffi::OsStr;
 use std::path::PathBuf;

@@ -15,10 +15,10 @@ use strowger_tests::poll::eventually;
 use strowger_tests::resource_usage::cpu_ms;
 use strowger_tests::sipp::Sipp;
 
-use crate::console::{AGENTS_PER_QUEUE, site};
 use crate::{CALL_RATE, assert_successful};
 
 const QUEUES: u32 = 300;
+const AGENTS_PER_QUEUE: u32 = 10;
 const TALK_TIME: Duration = Duration::from_secs(1);
 const RAFT_THREADS: [&str; 3] = ["cluster", "cluster-log", "cluster-apply"];
 /// The store's column families that grow with the history.
@@ -115,4 +115,21 @@ fn history_bytes(data: &Path) -> f64 {
         store.get_column_family_metadata_cf(family).size as f64
     });
     bytes.iter().sum()
+}
+
+fn site(queues: u32) -> String {
+    let (common, _) = include_str!("../../sites/queue_figures.toml").split_once("[[number]]").expect("a number");
+    let mut site = format!("{common}[[agent]]\nid = 'zz-last'\nextension = '1001'\nqueues = ['q001']\n");
+    for n in 1..=queues {
+        let next = n % queues + 1;
+        let _ = write!(
+            site,
+            "[[queue]]\nname = 'q{n:03}'\nwrap_s = 2\nmissed_max = 0\n\
+             [[number]]\nnumber = '4{n:03}'\ntarget = 'queue:q{n:03}'\npublic = true\n\
+             [[agent]]\nrange = 'a{n:03}x01-a{n:03}x{AGENTS_PER_QUEUE}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\n\
+             queues = ['q{n:03}', 'q{next:03}']\nteam = 't{n}'\nsigned_in = true\nqualify_s = 0\n"
+        );
+    }
+    site + "[[trunk]]\nname = 'town'\ndestinations = ['sip:127.0.0.61:6061']\nsources = ['127.0.0.61/32']\n\
+            auth = 'ip'\nchannels = 2000\nqualify_s = 0\n"
 }

@@ -1,6 +1,6 @@
 //! A contact centre in steady state, compared with Asterisk: queued, recorded SRTP calls to agents with desktops.
 //!
-//! `AGENTS` sets the size, `SCALE` shortens the calls, and `SERVERS=strowger` omits the comparison.
+//! `AGENTS` sets the size, and `SCALE` shortens the calls.
 
 pub mod desktop;
 mod site;
@@ -10,12 +10,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::bench::{BenchMetric, Load, numeric_setting, ratio, record, withhold};
+use strowger_tests::bench::{BenchMetric, Load, chart, numeric_setting, ratio, record, withhold};
 use strowger_tests::deb_package::DebPackage;
 
 use self::site::Centre;
 use crate::compare::server::Usage;
-use crate::workload::{check_target, includes, scaled_seconds};
+use crate::workload::{check_target, scaled_seconds};
 
 const AGENTS: u32 = 200;
 const TALK_S: u32 = 180;
@@ -62,9 +62,25 @@ impl Run {
     }
 }
 
-/// Runs the benchmark and appends its section.
-pub fn measure(text: &mut String) {
-    let package = includes("asterisk").then(|| DebPackage::new("asterisk")).flatten();
+const COLUMNS: &str = "| Server | Agents | % of a core per call | Machine busy, % | Memory (PSS), MiB | HTTP requests/s | \
+    Audio relayed, % | Recorded, % |\n|---|---|---|---|---|---|---|---|";
+
+/// Measures Strowger alone, for the capacity table.
+pub fn measure_full_size(text: &mut String) {
+    let _ = writeln!(
+        text,
+        "## Contact centre at full size\n\nThe [contact centre](#contact-centre) with more agents than Asterisk carries on \
+         this machine.\n\n{COLUMNS}"
+    );
+    let full = measure_strowger(text, numeric_setting("AGENTS", AGENTS));
+    record(BenchMetric::CentreCalls, full.calls);
+    record(BenchMetric::CentreCpuPercent, full.usage.cpu_ms / 10.0);
+    record(BenchMetric::CentreMemoryMib, full.usage.memory_mib);
+}
+
+/// Measures both servers at a size that Asterisk carries.
+pub fn compare(text: &mut String) {
+    let package = DebPackage::new("asterisk");
     let _ = writeln!(
         text,
         "## Contact centre\n\nOn a voice-only site, known customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
@@ -72,25 +88,22 @@ pub fn measure(text: &mut String) {
          legs use G.711 with SDES-SRTP, signalled over UDP. Strowger records in stereo, encrypted and replicated. Each of \
          its agents has a client that makes the desktop's requests over plain HTTP: the event stream, the desk and \
          directory polls, the customer's timeline, a note and an outcome. Asterisk has no desktops, and uses `Queue()` \
-         and `MixMonitor()` with a mono WAV file. The comparison is scaled down in steps of {STEP} agents until Asterisk \
-         is not saturated, and relays and records {AUDIO_PERCENT_MIN} % of the audio.\n\n\
-         | Server | Agents | % of a core per call | Machine busy, % | Memory (PSS), MiB | HTTP requests/s | \
-         Audio relayed, % | Recorded, % |\n|---|---|---|---|---|---|---|---|",
+         and `MixMonitor()` with a mono WAV file. The size starts at three quarters of the calls that Asterisk sustains for a few \
+         seconds, and falls in steps of {STEP} agents until Asterisk is not saturated, and relays and records \
+         {AUDIO_PERCENT_MIN} % of the audio.\n\n{COLUMNS}",
         scaled_seconds(TALK_S).as_secs(),
         PAUSE.as_secs()
     );
-    let full = measure_strowger(text, numeric_setting("AGENTS", AGENTS));
-    record(BenchMetric::CentreCalls, full.calls);
-    record(BenchMetric::CentreCpuPercent, full.usage.cpu_ms / 10.0);
-    record(BenchMetric::CentreMemoryMib, full.usage.memory_mib);
-    let Some(peer) = package.and_then(|package| measure_asterisk(&package, full.agents)) else {
-        withhold("no comparison with an unsaturated Asterisk");
-        return text.push('\n');
+    let Some(peer) = package.and_then(|package| measure_asterisk(&package, numeric_setting("AGENTS", AGENTS))) else {
+        return withhold("no comparison with an unsaturated Asterisk");
     };
-    let ours = if peer.agents == full.agents { full } else { measure_strowger(text, peer.agents) };
+    let ours = measure_strowger(text, peer.agents);
+    let memory = ratio(ours.usage.memory_mib, peer.usage.memory_mib, peer.load());
     let ratio = ratio(ours.usage.cpu_ms, peer.usage.cpu_ms, peer.load());
     record(BenchMetric::CentreComparedCalls, ours.calls);
     record(BenchMetric::CentreCpuRatio, ratio);
+    chart("recorded SRTP contact centre: CPU", "Asterisk", ratio);
+    chart("recorded SRTP contact centre: memory", "Asterisk", memory);
     check_target("contact centre CPU, ratio to Asterisk", ratio, 0.25);
     let _ = writeln!(
         text,
@@ -112,7 +125,8 @@ fn measure_strowger(text: &mut String, agents: u32) -> Run {
 
 /// Returns the run with the most agents, up to `agents`, that does not overload Asterisk.
 fn measure_asterisk(package: &DebPackage, agents: u32) -> Option<Run> {
-    let limit = probe_limit(Centre::asterisk(package, agents), agents);
+    // Asterisk does not hold its short-term limit for minutes, and each failed run takes two cycles.
+    let limit = probe_limit(Centre::asterisk(package, agents), agents) * 3 / 4;
     let sizes = (1..=limit).rev().step_by(STEP);
     sizes
         .filter_map(|agents| {

@@ -1,4 +1,4 @@
-//! Runs the same registrations and calls against this build, the baseline build, Asterisk, and Kamailio with rtpengine.
+//! Runs the same registrations and calls against this build, Asterisk, Kamailio with rtpengine, and an optional baseline.
 //!
 //! Machine speed drifts, so the servers take turns on each workload, for `PAIRS` rounds. The environment variable
 //! `WORK` selects from [`WORKLOADS`], `SERVERS` selects the servers, and `SCALE` scales the duration.
@@ -12,7 +12,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use strowger_tests::affinity::AffinityGuard;
-use strowger_tests::bench::{baseline, numeric_setting};
+use strowger_tests::bench::{baseline, numeric_setting, setting};
 use strowger_tests::binaries;
 use strowger_tests::call_load::setup_latency::{self, Setup};
 use strowger_tests::call_load::{CallLoad, Options, Pair};
@@ -76,7 +76,9 @@ struct Cost {
 /// Runs the benchmark and appends its table. This thread must still be in the host's network namespace, so that it can
 /// download the Asterisk and Kamailio packages.
 pub fn measure(text: &mut String) {
-    let (workloads, rounds) = (selected("WORK", &WORKLOADS), numeric_setting("PAIRS", ROUNDS));
+    let (mut workloads, rounds) = (selected("WORK", &WORKLOADS), numeric_setting("PAIRS", ROUNDS));
+    // Queued calls already cover this rate.
+    workloads.retain(|workload| *workload != Workload::Steady(CALL_RATE) || setting("WORK").is_some());
     let current = ("Strowger".to_owned(), binaries::dir());
     let builds = std::iter::once(current).chain(baseline().filter(|_| includes("from")));
     let builds = builds.map(|(name, directory)| Column::new(name, Subject::Strowger(directory)));

@@ -115,8 +115,8 @@ fn is_selected(row: &str) -> bool {
     setting("ROUNDS").is_none_or(|entries| entries.split(',').any(matches))
 }
 
-/// Runs the benchmark and appends its table.
-pub fn measure(text: &mut String) {
+/// Measures recorded calls with address failover, which the README quotes.
+pub fn measure_headline(text: &mut String) {
     let _ = write!(
         text,
         "## Audio gap at failover\n\nThree nodes and the phones run in four bridged network namespaces. The failing \
@@ -124,46 +124,62 @@ pub fn measure(text: &mut String) {
          priority, since real phones have their own CPUs. The gap of a stream is its longest interval between two RTP \
          packets, captured at the phones from {} s before the fault to {} s after it. A lossless stream shows 20 ms. \
          Recorded calls use SDES-SRTP on both legs, every packet must decrypt to the other phone's audio, and a row pools \
-         {} faults. Plain calls use the eBPF relay, which keeps forwarding briefly after the process has gone.\n\n\
-         | Calls | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
-         Declared down | Applied | Bridged | Half restored |\n|{}\n",
+         {} faults.\n\n",
         call_count(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
         numeric_setting("PAIRS", REPETITIONS),
-        "---|".repeat(14),
     );
-    let mut headlines = Vec::new();
-    for (media_name, media, repetitions) in
-        [("recorded SRTP", Media::RecordedSrtp, REPETITIONS), ("plain", Media::Plain, 1)]
-    {
-        for (mode_name, mode) in [("address", Mode::Address), ("reinvite", Mode::Reinvite)] {
-            for (fault_name, victim, fault) in ROUNDS {
-                let name = format!("{media_name} | {mode_name} | {fault_name}");
-                if !is_selected(&name) {
-                    continue;
-                }
-                let Some(mut cluster) = NetnsCluster::start(site(mode, media).text(), &passwords()) else {
-                    return;
-                };
-                let rounds =
-                    (0..numeric_setting("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
-                let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
-                if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
-                    check_target(&format!("audio gap p99, {mode_name} failover, {fault_name}, ms"), p99, 100.0);
-                }
-                if (media, mode) == (Media::RecordedSrtp, Mode::Address) {
-                    headlines.push((fault, p99));
-                }
-            }
-        }
-    }
-    record_metrics(&headlines);
+    record_metrics(&write_table(text, &[(Media::RecordedSrtp, Mode::Address)]));
     text.push_str(
         "\nThe last five columns are milliseconds after the fault: a survivor detects the exit; the leader proposes \
          `NodeDown`; the first new owner applies it; all calls are bridged and their re-INVITEs sent; half of the \
          interrupted streams are flowing again.\n\n",
     );
+}
+
+pub fn measure_others(text: &mut String) {
+    text.push_str(
+        "## Audio gap with re-INVITE or plain calls\n\nThe [same method](#audio-gap-at-failover), with one fault per row for \
+         plain calls. They use the eBPF relay, which keeps forwarding briefly after the process has gone.\n\n",
+    );
+    write_table(
+        text,
+        &[(Media::RecordedSrtp, Mode::Reinvite), (Media::Plain, Mode::Address), (Media::Plain, Mode::Reinvite)],
+    );
+}
+
+/// Returns the p99 gap of each row.
+fn write_table(text: &mut String, kinds: &[(Media, Mode)]) -> Vec<(Fault, MetricValue)> {
+    let _ = writeln!(
+        text,
+        "| Calls | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
+         Declared down | Applied | Bridged | Half restored |\n|{}",
+        "---|".repeat(14),
+    );
+    let mut p99s = Vec::new();
+    for &(media, mode) in kinds {
+        let (media_name, repetitions) =
+            if media == Media::Plain { ("plain", 1) } else { ("recorded SRTP", REPETITIONS) };
+        let mode_name = if mode == Mode::Address { "address" } else { "reinvite" };
+        for (fault_name, victim, fault) in ROUNDS {
+            let name = format!("{media_name} | {mode_name} | {fault_name}");
+            if !is_selected(&name) {
+                continue;
+            }
+            let Some(mut cluster) = NetnsCluster::start(site(mode, media).text(), &passwords()) else {
+                return p99s;
+            };
+            let rounds =
+                (0..numeric_setting("PAIRS", repetitions)).map(|_| round(&mut cluster, mode, media, victim, fault));
+            let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
+            if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
+                check_target(&format!("audio gap p99, {mode_name} failover, {fault_name}, ms"), p99, 100.0);
+            }
+            p99s.push((fault, p99));
+        }
+    }
+    p99s
 }
 
 fn record_metrics(p99s: &[(Fault, MetricValue)]) {

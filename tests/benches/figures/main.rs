@@ -2,7 +2,6 @@
 //!
 //! Servers are measured externally, through the kernel's process accounting.
 
-mod ami;
 mod backup;
 mod bots;
 mod capacity;
@@ -10,16 +9,12 @@ mod centre;
 mod chat;
 mod clients;
 mod compare;
-mod console;
 mod gap;
 mod idle;
 mod import;
 mod jobs;
-mod leader_failover;
 mod leads;
 mod pacing;
-mod queue;
-mod reads;
 mod rehearse;
 mod runner;
 mod scale;
@@ -43,30 +38,28 @@ const CALL_RATE: u32 = 50;
 /// it and appends its Markdown.
 type SectionSpec = (&'static str, u64, fn(&mut String));
 
+/// In the order of the page.
 const SECTIONS: &[SectionSpec] = &[
-    ("compare", 30, compare::measure),
-    ("centre", 31, centre::measure),
+    ("compare", 22, compare::measure),
+    ("centre", 14, centre::compare),
+    ("gap", 5, gap::measure_headline),
+    ("gap-modes", 7, gap::measure_others),
+    ("sites", 7, sites::measure),
+    ("full-centre", 7, centre::measure_full_size),
     ("scale", 12, scale::measure),
     ("capacity", 4, capacity::measure),
+    ("media", 5, media),
+    ("audio", 2, audio),
+    ("idle", 2, idle::measure),
     ("chat", 11, chat::measure),
     ("bots", 1, bots::measure),
-    ("gap", 11, gap::measure),
-    ("sites", 7, sites::measure),
-    ("takeover", 1, leader_failover::measure),
-    ("queue", 2, queue::measure),
-    ("console", 13, console::measure),
-    ("reads", 4, reads::measure),
-    ("ami", 2, ami::measure),
     ("backup", 3, backup::measure),
     ("jobs", 5, jobs::measure),
     ("clients", 5, clients::measure),
-    ("leads", 11, leads::measure),
+    ("leads", 8, leads::measure),
     ("pacing", 4, pacing::measure),
-    ("rehearse", 2, rehearse::measure),
-    ("media", 5, media),
-    ("audio", 2, audio),
-    ("idle", 4, idle::measure),
-    ("import", 25, import::measure),
+    ("rehearse", 3, rehearse::measure),
+    ("import", 15, import::measure),
 ];
 
 fn main() -> ExitCode {

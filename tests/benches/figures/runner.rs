@@ -1,5 +1,4 @@
-//! Runs each benchmark section in its own process and stores its result. Publishes the results once every section has
-//! been stored.
+//! Runs each benchmark section in its own process, and publishes its result.
 
 use std::fs;
 use std::path::Path;
@@ -7,76 +6,55 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use strowger_tests::bench::conditions::{Build, IDLE_PERCENT, wait_until_idle};
-use strowger_tests::bench::documents::{GENERATED, publish};
-use strowger_tests::bench::store::{RESULTS, Section, Store};
-use strowger_tests::bench::{baseline, recorded};
+use strowger_tests::bench::documents::{HEADLINE_SECTIONS, publish, published};
+use strowger_tests::bench::recorded;
+use strowger_tests::bench::section::Section;
 use strowger_tests::binaries::repository;
 
 use crate::{SECTIONS, SectionSpec};
 
-/// The sections that compare with the baseline build.
-const WITH_BASELINE: [&str; 5] = ["compare", "idle", "import", "leads", "reads"];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// A section times out after three times its expected duration plus this margin, which allows for downloads and
 /// compilation.
 const TIMEOUT_MARGIN_MINUTES: u64 = 20;
 
-/// Measures the sections in `only`, or all missing ones if it is empty. Explicitly selected sections run even if the
-/// results cannot be published.
+/// Measures the sections in `only`, even if their results cannot be published. Without any, it measures the headline
+/// sections that the page lacks for this build.
 pub fn run(only: &[&str]) -> Result<(), String> {
-    let names: Vec<&str> = SECTIONS.iter().map(|spec| spec.0).collect();
-    let (build, is_full) = (Build::inspect(repository()), only.is_empty());
+    let (build, is_headline) = (Build::inspect(repository()), only.is_empty());
     if !build.blockers.is_empty() {
         let message = format!("this run cannot be published:\n- {}", build.blockers.join("\n- "));
-        if is_full {
+        if is_headline {
             return Err(format!("{message}\nUse ONLY=NAME to measure anyway."));
         }
         eprintln!("bench: {message}");
     }
-    let store = Store::new(&repository().join(RESULTS), &build);
-    let selected = if is_full { store.missing(&names) } else { only.to_vec() };
-    if is_full && let Some(name) = selected.iter().find(|name| lacks_baseline(name)) {
-        return Err(format!("{name} needs a baseline: set FROM=COMMIT"));
-    }
+    let mut sections = published(repository())?;
+    let is_missing = |name: &&str| !sections.iter().any(|section| section.name == *name && section.is_from(&build));
+    let selected = if is_headline { HEADLINE_SECTIONS.into_iter().filter(is_missing).collect() } else { only.to_vec() };
     let specs = selected.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
     let minutes: u64 = specs.iter().map(|spec| spec.1).sum();
-    eprintln!("bench: {}, {} of {} sections, about {minutes} min", build.key, specs.len(), names.len());
+    eprintln!("bench: {}: {} sections to measure, about {minutes} min", build.description, specs.len());
     let mut failures = Vec::new();
     for spec in specs {
         let (name, started) = (spec.0, Instant::now());
-        let outcome = match attempt(spec, &build, is_full) {
-            Ok(_) if !build.blockers.is_empty() => Ok("not stored".to_owned()),
-            Ok(_) if lacks_baseline(name) => Ok("not stored: it needs a baseline".to_owned()),
-            Ok(section) => match store.insert(section, &Build::inspect(repository())) {
-                Ok(()) => Ok("stored".to_owned()),
-                Err(reason) if is_full => Err(reason),
-                Err(reason) => Ok(format!("not stored: {reason}")),
-            },
-            Err(reason) => Err(reason),
-        };
+        let outcome = attempt(spec, &build, is_headline).and_then(|(section, background_percent)| {
+            match section.attributed(&build, &Build::inspect(repository()), background_percent) {
+                Ok(section) => {
+                    sections.retain(|old| old.name != name && find(&old.name).is_ok());
+                    sections.push(section);
+                    sections.sort_by_key(|section| SECTIONS.iter().position(|spec| spec.0 == section.name));
+                    publish(repository(), &sections).map(|()| "published".to_owned())
+                }
+                Err(reason) if is_headline => Err(reason),
+                Err(reason) => Ok(format!("not published: {reason}")),
+            }
+        });
         let (Ok(status) | Err(status)) = &outcome;
         eprintln!("bench: {name}, after {} s: {status}", started.elapsed().as_secs());
         failures.extend(outcome.err().map(|reason| format!("\n- {name}: {reason}")));
     }
-    if !failures.is_empty() {
-        return Err(format!(
-            "nothing was published; `make bench` resumes with the missing sections{}",
-            failures.concat()
-        ));
-    }
-    if build.blockers.is_empty() {
-        if let Some(sections) = store.complete(&names) {
-            publish(repository(), &build, &sections)?;
-            eprintln!("bench: wrote {} from the stored sections", GENERATED.join(", "));
-        } else {
-            eprintln!("bench: still to measure: {}", store.missing(&names).join(" "));
-        }
-    }
-    Ok(())
-}
-
-fn lacks_baseline(name: &str) -> bool {
-    WITH_BASELINE.contains(&name) && baseline().is_none()
+    if failures.is_empty() { Ok(()) } else { Err(format!("these sections failed:{}", failures.concat())) }
 }
 
 fn find(name: &str) -> Result<SectionSpec, String> {
@@ -86,9 +64,10 @@ fn find(name: &str) -> Result<SectionSpec, String> {
     })
 }
 
-fn attempt(spec: SectionSpec, build: &Build, needs_idle: bool) -> Result<Section, String> {
+/// Returns the result, and the machine's load before it started, in percent of one core.
+fn attempt(spec: SectionSpec, build: &Build, needs_idle: bool) -> Result<(Section, f64), String> {
     if !build.blockers.is_empty() {
-        return spawn(spec);
+        return Ok((spawn(spec)?, 0.0));
     }
     eprintln!("bench: {}: waiting for an idle machine", spec.0);
     let background_percent = wait_until_idle(IDLE_TIMEOUT);
@@ -97,7 +76,7 @@ fn attempt(spec: SectionSpec, build: &Build, needs_idle: bool) -> Result<Section
             "skipped, because other work takes {background_percent:.0} % of a core (limit {IDLE_PERCENT} %)"
         ));
     }
-    Ok(Section { background_percent, ..spawn(spec)? })
+    Ok((spawn(spec)?, background_percent))
 }
 
 /// Runs a section in its own process, so that its threads, memory and CPU affinity cannot affect the next one.
@@ -115,7 +94,8 @@ fn spawn((name, minutes, _): SectionSpec) -> Result<Section, String> {
         .env("STROWGER_SKIPPED", &skipped)
         .status()
         .map_err(|error| format!("cannot start setpriv: {error}"))?;
-    let mut section = Section::read(&result).ok_or_else(|| match status.code() {
+    let section = fs::read_to_string(result).ok().and_then(|text| Section::parse(&text));
+    let mut section = section.filter(|_| status.success()).ok_or_else(|| match status.code() {
         Some(124) => format!("timed out after {timeout} min"),
         _ => format!("failed ({status})"),
     })?;
@@ -134,6 +114,6 @@ pub fn measure(name: &str, result: &Path) -> Result<(), String> {
     let outcome = std::thread::scope(|scope| scope.spawn(|| measure(&mut text)).join());
     print!("{text}");
     outcome.map_err(|_| format!("{name} panicked"))?;
-    Section { name: name.to_owned(), text, results: recorded(), ..Section::default() }.write(result);
-    Ok(())
+    let section = Section { name: name.to_owned(), text, results: recorded(), ..Section::default() };
+    fs::write(result, section.to_string()).map_err(|error| error.to_string())
 }

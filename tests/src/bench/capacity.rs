@@ -33,7 +33,7 @@ struct Costs {
     call_raft_ms: f64,
 }
 
-pub(super) fn render(hardware: &str, metrics: &Metrics<'_>) -> Result<String, String> {
+pub(super) fn render(metrics: &Metrics<'_>) -> Result<String, String> {
     let positive = |metric: BenchMetric| match metrics.get(metric)? {
         value if value > 0.0 => Ok(value),
         value => Err(format!("{metric:?} is {value}, but must be positive")),
@@ -47,7 +47,7 @@ pub(super) fn render(hardware: &str, metrics: &Metrics<'_>) -> Result<String, St
         call_disk_bytes: positive(BenchMetric::CallDiskBytes)?,
         call_raft_ms: positive(BenchMetric::CallRaftMs)?,
     };
-    Ok([costs.table(hardware), costs.derivation(), costs.limits()].join("\n"))
+    Ok([costs.table(), costs.derivation(), costs.limits()].join("\n"))
 }
 
 impl Costs {
@@ -64,12 +64,12 @@ impl Costs {
         round_down(derived.min(self.measured_agents))
     }
 
-    fn table(&self, hardware: &str) -> String {
+    fn table(&self) -> String {
         let mut text = format!(
             "Sizes are for **each of three nodes**, so that any one can carry all calls after a failover. At the peak, every \
              agent is on a queued and recorded G.711 call with SRTP. Each takes {CALLS_PER_AGENT_DAY} calls of {CALL_S} s \
              a day, on {WORKING_DAYS} days a year.\n\n\
-             The table is derived from the [benchmarks]({BENCHMARKS}), which ran on {hardware}. Rows above {:.0} agents \
+             The table is derived from the [benchmarks]({BENCHMARKS}#contact-centre-at-full-size). Rows above {:.0} agents \
              are **extrapolated**, so confirm them with a [load test](#load-tests).\n\n\
              | Agents | Cores | Memory, GiB | Network, Mbit/s | Databases, GB per year | Recordings, GB per year |\n\
              |---|---|---|---|---|---|\n",

@@ -2,14 +2,13 @@
 //!
 //! | Condition | Check |
 //! |---|---|
-//! | one clean commit | `git status` shows only the results and the three generated documents, at the start and after each section |
+//! | one clean commit | `git status` shows only the generated documents, at the start and after each section |
 //! | its release build | both binaries report that commit; no `RUSTFLAGS`, profile override or `STROWGER__` variable |
-//! | a baseline | `FROM` is not empty for `compare`, `idle`, `leads` and `reads` |
 //! | an idle machine | within two minutes, 5 s with at most 10 % of one core busy, including I/O wait and steal |
 //! | default sizes | no variable that the section reads, such as `SCALE` or `ROUNDS`, is set |
 //! | complete results | no peer or browser is missing, and no headline figure is `n/a` |
 //!
-//! With `ONLY`, a section that misses a condition is printed but not stored. The measured commit is the last one that
+//! With `ONLY`, a section that misses a condition is printed but not published. The measured commit is the last one that
 //! could have changed the binaries, as printed by `packaging/dev/bench-commit.sh`.
 
 use std::fs;
@@ -17,8 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use super::documents::GENERATED;
-use super::store::RESULTS;
+use super::documents::{CHART, GENERATED};
 use super::{checksum, env_var};
 use crate::binaries::{self, run};
 use crate::resource_usage::machine_cpu_ms;
@@ -41,17 +39,12 @@ const OVERRIDES: [&str; 7] = [
 /// The build under test and the machine that it runs on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Build {
-    /// Identifies a run: the commit, plus a checksum of the description and the hardware. Sections with the same key
-    /// belong to the same run.
-    pub key: String,
     /// The commit, profile and compiler, as published.
     pub description: String,
     /// The CPU and memory, as published.
     pub hardware: String,
     /// A checksum of the binaries.
     pub binaries: String,
-    /// The kernel's boot ID, which distinguishes machines with identical hardware.
-    pub boot: String,
     /// Why its results must not be published.
     pub blockers: Vec<String>,
 }
@@ -64,23 +57,11 @@ impl Build {
         blockers.extend(release_build_blockers(root, &commit));
         let hardware = hardware();
         let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
-        let pgo_note = env_var("TUNED").map_or("", |_| " with PGO, unlike the baseline");
+        let pgo_note = env_var("TUNED").map_or("", |_| " with PGO");
         let description = format!("commit {commit:.8} (release build{pgo_note}), {}", compiler.trim());
         let binaries = BINARIES.map(|name| checksum(fs::read(binaries::path(name)).expect(name)));
-        Self {
-            key: key(&commit, &description, &hardware),
-            description,
-            hardware,
-            binaries: checksum(binaries.concat()),
-            boot: checksum(fs::read("/proc/sys/kernel/random/boot_id").expect("procfs is mounted")),
-            blockers,
-        }
+        Self { description, hardware, binaries: checksum(binaries.concat()), blockers }
     }
-}
-
-pub(super) fn key(commit: &str, description: &str, hardware: &str) -> String {
-    let identity = format!("{description}\n{hardware}");
-    format!("{commit:.12}-{}", checksum(identity))
 }
 
 /// The last commit of the checkout `root` that could have changed the binaries.
@@ -95,7 +76,7 @@ pub(super) fn uncommitted_changes(root: &Path) -> Option<String> {
     let (code, changes, error) = run(Command::new("git")
         .args(["status", "--porcelain", "--untracked-files=normal", "--", "."])
         .args(GENERATED.map(|path| format!(":!{path}")))
-        .arg(format!(":!{RESULTS}"))
+        .arg(format!(":!{CHART}"))
         .current_dir(root));
     if code != 0 {
         return Some(format!("git status failed: {}", error.trim()));

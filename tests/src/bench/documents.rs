@@ -1,17 +1,20 @@
-//! Generates the benchmarks page, the README's headline results and the capacity table from one complete run.
+//! Generates the benchmarks page, the README's headline results and the capacity table from the sections' results.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use super::conditions::{Build, IDLE_PERCENT, IDLE_WINDOW};
+use super::conditions::{IDLE_PERCENT, IDLE_WINDOW};
 use super::guarded_stats::{SATURATED, TAIL_SAMPLES};
-use super::store::Section;
-use super::{BenchMetric, capacity, checksum};
+use super::section::{MARKER, Section};
+use super::{BenchMetric, capacity, chart, checksum};
 
 /// The files with a generated block.
 pub const GENERATED: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "docs/operations/capacity.md"];
+pub const CHART: &str = "docs/images/comparison.svg";
+/// The sections behind the README's figures and the chart.
+pub const HEADLINE_SECTIONS: [&str; 3] = ["compare", "centre", "gap"];
 const BEGIN: &str = "<!-- make bench overwrites this block. -->\n";
 const END: &str = "<!-- End of block. ";
 
@@ -26,26 +29,39 @@ impl Metrics<'_> {
     }
 }
 
-/// Rewrites the generated block of each document under `root`.
+fn read(root: &Path, path: &str) -> Result<String, String> {
+    fs::read_to_string(root.join(path)).map_err(|error| format!("{path}: {error}"))
+}
+
+/// The sections on the benchmarks page under `root`.
+pub fn published(root: &Path) -> Result<Vec<Section>, String> {
+    let (page, damaged) = (read(root, GENERATED[0])?, || format!("{} is damaged", GENERATED[0]));
+    let [_, block, ..] = split(&page).ok_or_else(damaged)?;
+    block.split(MARKER).skip(1).map(|text| Section::parse(&format!("{MARKER}{text}")).ok_or_else(damaged)).collect()
+}
+
+/// Rewrites the generated block of each document under `root`. The README and the chart stay as they are until the
+/// headline sections are from one build.
 ///
 /// # Errors
-/// If the build is not publishable, or a metric or block marker is missing, in which case no file is changed. Also if a
-/// write fails.
-pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), String> {
-    if !build.blockers.is_empty() {
-        return Err(build.blockers.join("; "));
+/// If a metric or block marker is missing, in which case no file is changed. Also if a write fails.
+pub fn publish(root: &Path, sections: &[Section]) -> Result<(), String> {
+    let headline = Vec::from_iter(sections.iter().filter(|section| HEADLINE_SECTIONS.contains(&&*section.name)));
+    let builds = BTreeSet::from_iter(headline.iter().map(|section| (&section.build, &section.hardware)));
+    let (metrics, mut files) = (Metrics(sections), Vec::new());
+    let mut blocks = vec![(GENERATED[0], page(sections)), (GENERATED[2], capacity::render(&metrics)?)];
+    if let [(_, hardware)] = Vec::from_iter(builds)[..] {
+        blocks.push((GENERATED[1], headlines(hardware, &metrics)?));
+        files.push((CHART, chart::render(&Vec::from_iter(headline.iter().flat_map(|section| &section.results.bars)))));
     }
-    let metrics = Metrics(sections);
-    let blocks = [page(build, sections), headlines(build, &metrics)?, capacity::render(&build.hardware, &metrics)?];
-    let mut documents = Vec::new();
-    for (path, block) in GENERATED.into_iter().zip(blocks) {
-        let old = fs::read_to_string(root.join(path)).map_err(|error| format!("{path}: {error}"))?;
+    for (path, block) in blocks {
+        let old = read(root, path)?;
         let [before, _, _, after] =
             split(&old).ok_or_else(|| format!("{path} has lost the markers of its generated block"))?;
         let block = format!("\n{}\n\n", block.trim());
-        documents.push((path, format!("{before}{BEGIN}{block}{END}{} -->{after}", checksum(&block))));
+        files.push((path, format!("{before}{BEGIN}{block}{END}{} -->{after}", checksum(&block))));
     }
-    documents
+    files
         .into_iter()
         .try_for_each(|(path, text)| fs::write(root.join(path), text).map_err(|error| format!("{path}: {error}")))
 }
@@ -63,61 +79,35 @@ fn split(document: &str) -> Option<[&str; 4]> {
     Some([before, block, digest.trim(), after])
 }
 
-fn page(build: &Build, sections: &[Section]) -> String {
+fn page(sections: &[Section]) -> String {
     let mut text = format!(
-        "`make bench` measured every section with {}, on {}.{}\n\n\
+        "![Strowger's CPU, memory and setup time relative to Asterisk and Kamailio; the next two sections have the \
+         figures](../images/comparison.svg)\n\n\
          Nodes and load generators share the machine. Unless noted, Strowger's CPU and memory are the sum over three \
-         nodes, including replication, fsync and mutual TLS. The speed of a virtual machine drifts, so compare within a \
-         table. For sizing, see [capacity planning](../operations/capacity.md).\n\n\
+         nodes, including replication, fsync and mutual TLS. Each section names the commit and the machine that it \
+         measured. The speed of a virtual machine drifts, so compare within a table. For sizing, see [capacity \
+         planning](../operations/capacity.md).\n\n\
          - Figures are published only for an unmodified build of a clean commit, at the default sizes.\n\
          - Each section starts after {} s with a background load of at most {IDLE_PERCENT} % of one core, including I/O \
          wait and steal. That load is not checked again during the section.\n\
-         - A column that is named after a commit is the baseline: the same workload on that earlier build.\n\
+         - A column that is named after a commit is the same workload on that earlier build.\n\
          - A percentile is `n/a` unless {TAIL_SAMPLES} samples rank above it, so p99 needs {}.\n\
          - Outside the saturation rows, a ratio is `n/a` if the peer dropped work or its cores were at least {:.0} % busy.\n\
          - A ratio with a range divides the medians of paired rounds, and the range spans the individual pairs. If it \
          includes 1, the difference is within noise.\n",
-        build.description,
-        build.hardware,
-        resumption_note(sections),
         IDLE_WINDOW.as_secs(),
         TAIL_SAMPLES * 100,
         SATURATED * 100.0,
     );
     for section in sections {
-        let (heading, body) = section.text.split_once('\n').unwrap_or((&section.text, ""));
-        let repeated = match section.replaced {
-            0 => String::new(),
-            count => format!("; last of {} runs", count + 1),
-        };
-        let _ = writeln!(
-            text,
-            "\n{heading}\n\n`make bench ONLY={}` (background load {:.0} %{repeated})\n\n{}",
-            section.name,
-            section.background_percent,
-            body.trim()
-        );
+        let _ = write!(text, "\n{section}");
     }
     text
 }
 
-/// A note for the benchmarks page if the run was resumed after a reboot, on another machine or with other binaries.
-fn resumption_note(sections: &[Section]) -> String {
-    let boots: BTreeSet<_> = sections.iter().map(|section| &section.boot).collect();
-    let builds: BTreeSet<_> = sections.iter().map(|section| &section.binaries).collect();
-    let mut text = String::new();
-    if boots.len() > 1 {
-        let _ = write!(text, " The run spans {} boots, on one or more machines of that specification.", boots.len());
-    }
-    if builds.len() > 1 {
-        let _ = write!(text, " It used {} builds of that commit, whose binaries are not byte-identical.", builds.len());
-    }
-    text
-}
-
-fn headlines(build: &Build, metrics: &Metrics<'_>) -> Result<String, String> {
+fn headlines(hardware: &str, metrics: &Metrics<'_>) -> Result<String, String> {
     Ok(format!(
-        "Three nodes and the load generator share {}. CPU figures are the sum over all nodes, replication included.\n\n\
+        "Three nodes and the load generator share {hardware}. CPU figures are the sum over all nodes, replication included.\n\n\
          | Measurement | Result |\n|---|---|\n\
          | Longest RTP gap after `kill -9` of a node with {:.0} recorded SRTP calls | {:.0} ms at p99 (packets are 20 ms apart) |\n\
          | The same after that node loses power | {:.0} ms at p99 |\n\
@@ -125,7 +115,6 @@ fn headlines(build: &Build, metrics: &Metrics<'_>) -> Result<String, String> {
          | CPU per call setup at saturation ({:.0} calls/s on one core) | {:.2} × Asterisk's |\n\
          | The same at 10 calls/s | {:.2} × Asterisk's |\n\
          | Median setup time at 10 calls/s | {:.1} ms, against Asterisk's {:.1} ms |",
-        build.hardware,
         metrics.get(BenchMetric::FailoverCalls)?,
         metrics.get(BenchMetric::KillGapP99Ms)?,
         metrics.get(BenchMetric::PowerLossGapP99Ms)?,

@@ -19,11 +19,11 @@ pub enum BenchMetric {
     CentreComparedCalls,
     /// `centre`: the CPU ratio at that size.
     CentreCpuRatio,
-    /// `centre`: concurrent calls at full size.
+    /// `full-centre`: concurrent calls.
     CentreCalls,
-    /// `centre`: percent of a core per concurrent call, at full size.
+    /// `full-centre`: percent of a core per concurrent call.
     CentreCpuPercent,
-    /// `centre`: memory at full size.
+    /// `full-centre`: memory.
     CentreMemoryMib,
     /// `compare`: calls per second at saturation, on one core.
     SaturationCallRate,
@@ -50,13 +50,15 @@ pub enum BenchMetric {
 pub struct SectionResults {
     /// Values by the name of their [`BenchMetric`].
     pub metrics: BTreeMap<String, f64>,
+    /// The chart's bars: a label, a peer, and our cost divided by the peer's.
+    pub bars: Vec<(String, String, f64)>,
     /// Why the section must not be published.
     pub blockers: BTreeSet<String>,
 }
 
 /// Global because each section has its own process.
 static RESULTS: Mutex<SectionResults> =
-    Mutex::new(SectionResults { metrics: BTreeMap::new(), blockers: BTreeSet::new() });
+    Mutex::new(SectionResults { metrics: BTreeMap::new(), bars: Vec::new(), blockers: BTreeSet::new() });
 
 pub(super) fn results() -> MutexGuard<'static, SectionResults> {
     RESULTS.lock().unwrap_or_else(PoisonError::into_inner)
@@ -70,6 +72,11 @@ pub fn record(metric: BenchMetric, value: impl Into<MetricValue>) {
     } else {
         super::withhold(format!("{metric:?} is {value}"));
     }
+}
+
+/// Adds a bar to the chart that opens the page, unless the ratio is suppressed.
+pub fn chart(label: impl Into<String>, peer: &str, ratio: MetricValue) {
+    results().bars.extend(ratio.value().map(|ratio| (label.into(), peer.to_owned(), ratio)));
 }
 
 /// Everything that the running section has reported.

@@ -7,18 +7,16 @@ use std::process::Command;
 use tempfile::{TempDir, tempdir};
 
 use super::conditions::{self, Build};
-use super::documents::{GENERATED, Metrics, is_intact, publish};
-use super::store::{RESULTS, Section, Store};
+use super::documents::{CHART, GENERATED, HEADLINE_SECTIONS, Metrics, is_intact, publish, published};
+use super::section::Section;
 use super::*;
 use crate::binaries::{fixture, repository, run};
 
-fn build(key: &str) -> Build {
+fn build(commit: &str) -> Build {
     Build {
-        key: key.into(),
-        description: "commit c0ffee00".into(),
+        description: format!("commit {commit}"),
         hardware: "2 cores".into(),
         binaries: String::new(),
-        boot: String::new(),
         blockers: Vec::new(),
     }
 }
@@ -55,7 +53,7 @@ fn full_run(changed: &[(BenchMetric, f64)]) -> [Section; 1] {
 
 fn copy_documents() -> TempDir {
     let root = tempdir().expect("a directory");
-    for name in GENERATED {
+    for name in GENERATED.into_iter().chain([CHART]) {
         let path = root.path().join(name);
         fs::create_dir_all(path.parent().expect("a parent")).expect("writable");
         fs::copy(repository().join(name), path).expect("writable");
@@ -129,79 +127,56 @@ fn overrides_and_suppressed_metrics_block_publication() {
 }
 
 #[test]
-fn a_run_resumes_only_with_the_same_key() {
-    let (parent, first, second) = (tempdir().expect("a directory"), build("first"), build("second"));
-    let (store, names) = (Store::new(parent.path(), &first), ["all", "gap"]);
-    let [all] = full_run(&[]);
-    store.insert(all.clone(), &first).expect("publishable");
-    fs::write(parent.path().join("first/gap.json"), "{\"name\":").expect("writable");
-    assert_eq!(Store::new(parent.path(), &first).missing(&names), ["gap"]);
-    assert_eq!(Store::new(parent.path(), &second).missing(&names), names);
-    assert_eq!(store.complete(&names), None);
-    for replaced in 0..2 {
-        store.insert(section("gap"), &first).expect("publishable");
-        assert_eq!(store.complete(&names), Some(vec![all.clone(), Section { replaced, ..section("gap") }]));
-    }
-}
-
-#[test]
-fn unpublishable_result_does_not_replace_stored_one() {
-    let (parent, clean) = (tempdir().expect("a directory"), build("key"));
-    let dirty = Build { blockers: vec!["uncommitted".into()], ..build("key") };
-    let rebuilt = Build { binaries: "other".into(), ..build("key") };
-    let store = Store::new(parent.path(), &clean);
-    store.insert(section("gap"), &clean).expect("publishable");
-    let [mut busy, mut scaled, mut undefined] = ["gap"; 3].map(section);
-    busy.background_percent = 11.0;
+fn section_names_its_commit_unless_it_is_unpublishable() {
+    let clean = build("c0ffee00");
+    let dirty = Build { blockers: vec!["uncommitted".into()], ..clean.clone() };
+    let rebuilt = Build { binaries: "other".into(), ..clean.clone() };
+    let [mut scaled, mut undefined] = ["gap"; 2].map(section);
     scaled.results.blockers.insert("SCALE".into());
     undefined.text.push_str("| NaN |");
     for (result, reason) in [
-        (store.insert(busy, &clean), "not idle"),
-        (store.insert(scaled, &clean), "SCALE"),
-        (store.insert(undefined, &clean), "finite"),
-        (store.insert(section("gap"), &dirty), "uncommitted"),
-        (store.insert(section("gap"), &build("other")), "changed"),
-        (store.insert(section("gap"), &rebuilt), "changed"),
-        (Store::new(parent.path(), &dirty).insert(section("gap"), &clean), "uncommitted"),
+        (section("gap").attributed(&clean, &clean, 11.0), "not idle"),
+        (scaled.attributed(&clean, &clean, 0.0), "SCALE"),
+        (undefined.attributed(&clean, &clean, 0.0), "finite"),
+        (section("gap").attributed(&clean, &dirty, 0.0), "uncommitted"),
+        (section("gap").attributed(&dirty, &clean, 0.0), "uncommitted"),
+        (section("gap").attributed(&clean, &build("other"), 0.0), "changed"),
+        (section("gap").attributed(&clean, &rebuilt, 0.0), "changed"),
     ] {
         assert!(result.expect_err(reason).contains(reason));
     }
-    assert_eq!(store.complete(&["gap"]), Some(vec![section("gap")]));
+    let gap = section("gap").attributed(&clean, &clean, 2.0).expect("publishable");
+    assert_eq!(
+        gap.text,
+        "## gap\n\n`make bench ONLY=gap`: commit c0ffee00, on 2 cores; background load 2 %.\n\nResult."
+    );
+    let moved = Build { hardware: "4 cores".into(), ..clean.clone() };
+    assert_eq!([&clean, &build("other"), &moved].map(|build| gap.is_from(build)), [true, false, false]);
 }
 
 #[test]
-fn run_key_depends_on_commit_compiler_and_hardware() {
-    let keys = std::collections::BTreeSet::from([
-        conditions::key("a", "rustc 1", "x"),
-        conditions::key("a", "rustc 1", "x"),
-        conditions::key("b", "rustc 1", "x"),
-        conditions::key("a", "rustc 2", "x"),
-        conditions::key("a", "rustc 1", "y"),
-    ]);
-    assert_eq!(keys.len(), 4);
-}
-
-#[test]
-fn page_reports_run_resumed_on_another_machine_or_build() {
-    let (parent, root, first) = (tempdir().expect("a directory"), copy_documents(), build("key"));
-    let [all] = full_run(&[]);
-    let stored = Store::new(parent.path(), &first).insert(all, &first);
-    stored.expect("publishable");
-    for (boot, binaries, expected) in
-        [("", "", [false, false]), ("other", "", [true, false]), ("other", "other", [true, true])]
-    {
-        let resumed = Build { boot: boot.into(), binaries: binaries.into(), ..build("key") };
-        let store = Store::new(parent.path(), &resumed);
-        store.insert(section("gap"), &resumed).expect("publishable");
-        let sections = store.complete(&["all", "gap"]).expect("both are stored");
-        publish(root.path(), &resumed, &sections).expect("complete");
-        let [page, ..] = read_documents(root.path());
-        assert_eq!(["2 boots", "2 builds"].map(|phrase| page.contains(phrase)), expected);
+fn headline_figures_change_only_once_they_are_from_one_build() {
+    let root = copy_documents();
+    let (root, new) = (root.path(), build("c0ffee00"));
+    let (before, mut sections) = (read_documents(root), published(root).expect("readable"));
+    assert!(publish(root, &[section("gap")]).is_err());
+    assert_eq!(read_documents(root), before);
+    for name in HEADLINE_SECTIONS {
+        assert_eq!(read_documents(root)[1], before[1], "before {name}");
+        let measured = sections.iter_mut().find(|section| section.name == name).expect("published");
+        measured.results.metrics.entry("KillGapP99Ms".into()).and_modify(|ms| *ms = 91.0);
+        *measured = measured.clone().attributed(&new, &new, 0.0).expect("publishable");
+        publish(root, &sections).expect("complete");
+        assert_eq!(published(root).expect("readable"), sections);
     }
+    let [_, readme, _] = read_documents(root);
+    assert!(readme.starts_with("# Strowger") && readme.contains("200 recorded SRTP calls | 91 ms"));
+    assert!(is_intact(&readme) && !is_intact(&readme.replace("91 ms", "28 ms")));
+    assert!(fs::read_to_string(root.join(CHART)).expect("a chart").contains(": memory<"));
 }
 
 #[test]
-fn only_build_affecting_commits_start_a_new_run() {
+fn only_product_commits_change_the_measured_commit() {
     let root = tempdir().expect("a directory");
     let git = |arguments: &str| {
         let (code, out, error) = run(Command::new("git")
@@ -218,22 +193,20 @@ fn only_build_affecting_commits_start_a_new_run() {
         Some(git("rev-parse HEAD"))
     };
     git("init");
-    for name in ["node/main.rs", "Cargo.lock", "docs/errors/SW0001.md"] {
+    for name in ["node/main.rs", "Cargo.lock"] {
         assert_eq!(commit(name), conditions::measured_commit(root.path()));
     }
     let measured = conditions::measured_commit(root.path());
-    let result = format!("{RESULTS}/key/gap.json");
-    for name in GENERATED.into_iter().chain([result.as_str()]) {
+    for name in GENERATED.into_iter().chain([CHART, "docs/errors/SW0001.md", "tests/a.rs"]) {
         assert_ne!(commit(name), measured);
         assert_eq!(conditions::measured_commit(root.path()), measured, "{name}");
     }
 }
 
 #[test]
-fn only_results_and_generated_documents_may_be_uncommitted() {
+fn only_generated_documents_may_be_uncommitted() {
     let root = copy_documents();
     assert_eq!(run(Command::new("git").arg("init").arg(root.path())).0, 0);
-    write_file(root.path(), &format!("{RESULTS}/key/gap.json"));
     assert_eq!(conditions::uncommitted_changes(root.path()), None);
     write_file(root.path(), "main.rs");
     assert!(conditions::uncommitted_changes(root.path()).is_some_and(|reason| reason.contains("main.rs")));
@@ -255,33 +228,8 @@ fn io_wait_and_steal_count_as_background_load() {
 }
 
 #[test]
-fn publishing_writes_all_documents_or_none() {
-    let (root, clean) = (copy_documents(), build("key"));
-    let (root, dirty) = (root.path(), Build { blockers: vec!["uncommitted".into()], ..build("key") });
-    let before = read_documents(root);
-    assert!(publish(root, &dirty, &full_run(&[])).is_err());
-    assert!(publish(root, &clean, &[section("gap")]).is_err());
-    assert!(publish(root, &clean, &full_run(&[(BenchMetric::CallRaftMs, 0.0)])).is_err());
-    assert_eq!(read_documents(root), before);
-
-    publish(root, &clean, &full_run(&[])).expect("complete");
-    let after = read_documents(root);
-    let [page, readme, capacity] = &after;
-    assert!(page.contains("commit c0ffee00") && page.contains("## all\n\n`make bench ONLY=all`"));
-    assert!(readme.starts_with("# Strowger") && readme.contains("200 recorded SRTP calls | 91 ms"));
-    assert!(capacity.contains("## Overload control"));
-    assert!(is_intact(readme) && !is_intact(&readme.replace("91 ms", "28 ms")));
-    publish(root, &clean, &full_run(&[])).expect("complete");
-    assert_eq!(read_documents(root), after);
-
-    fs::write(root.join(GENERATED[2]), "No markers.").expect("writable");
-    assert!(publish(root, &clean, &full_run(&[(BenchMetric::SetupMs, 1.0)])).is_err());
-    assert_eq!(read_documents(root)[..2], after[..2]);
-}
-
-#[test]
 fn the_capacity_table_ends_at_the_lowest_limit() {
-    let render = |changed: &[_]| capacity::render("2 cores", &Metrics(&full_run(changed))).expect("complete");
+    let render = |changed: &[_]| capacity::render(&Metrics(&full_run(changed))).expect("complete");
     let text = render(&[]);
     assert!(text.contains("| 1000 | 8 | 5 | 311 | 100 | 48000 |"), "{text}");
     assert!(text.contains("250 calls/s, or 45000 agents"), "{text}");
@@ -293,6 +241,17 @@ fn the_capacity_table_ends_at_the_lowest_limit() {
         let last = text.lines().rfind(|line| line.starts_with('|')).expect("a table");
         assert!(last.starts_with(&format!("| {agents} |")), "{text}");
         assert!(text.contains(&format!("**{agents} agents**")), "{text}");
+    }
+}
+
+#[test]
+fn derived_pages_are_up_to_date() {
+    let copy = copy_documents();
+    let root = if std::env::var_os("STROWGER_RECORD").is_some() { repository() } else { copy.path() };
+    publish(root, &published(root).expect("readable")).expect("complete");
+    for name in GENERATED.into_iter().chain([CHART]) {
+        let [derived, committed] = [root, repository()].map(|root| fs::read(root.join(name)).expect(name));
+        assert!(derived == committed, "{name}: run `make record WHAT=docs`");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use strowger_tests::bench::{BenchMetric, Load, MetricValue, median, percentile, ratio, record};
+use strowger_tests::bench::{BenchMetric, Load, MetricValue, chart, median, percentile, ratio, record};
 
 use super::server::Subject;
 use super::{CONCURRENCY, Cost, RELAYED_CALLS, STEADY_S, Workload, queue};
@@ -119,6 +119,25 @@ pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], roun
     record_metrics(ours, others);
     for other in others {
         check_targets(ours, other, workloads);
+        chart_ratios(ours, other, workloads);
+    }
+}
+
+fn chart_ratios(ours: &Column, other: &Column, workloads: &[Workload]) {
+    let peer = match other.subject {
+        Subject::Asterisk(_) => "Asterisk",
+        Subject::Kamailio(_) => "Kamailio",
+        Subject::Strowger(_) => return,
+    };
+    for &workload in workloads.iter().filter(|workload| other.costs(**workload).next().is_some()) {
+        let metrics: &[_] = match workload {
+            Workload::Relay => &[("CPU", Metric::MachineCpu), ("memory", Metric::Memory)],
+            Workload::Steady(10) => &[("CPU", Metric::Cpu), ("setup time", Metric::Setup)],
+            _ => &[("CPU", Metric::Cpu)],
+        };
+        for (name, metric) in metrics {
+            chart(format!("{}: {name}", title(workload)), peer, ours.ratio_to(other, workload, *metric));
+        }
     }
 }
 
