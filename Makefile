@@ -125,8 +125,8 @@ lint: ## Check formatting, lints and types in every language
 	packaging/dev/lint/scripts.sh
 
 CHECKS := standalone doc licenses
-check: $(if $(PART),,lint test) ## Run lint, test and the other checks, or one: PART=standalone|doc|licenses
-	$(call choose,PART,$(CHECKS))
+check: $(if $(PART),,lint test) ## Run lint, test and the other checks, or one: PART=standalone|doc|licenses|release
+	$(call choose,PART,$(CHECKS) release)
 	@$(MAKE) --no-print-directory $(addprefix check-,$(or $(PART),$(CHECKS)))
 
 # A workspace build unifies features, which hides one that `cargo install` would lack.
@@ -143,6 +143,9 @@ check-doc:
 check-licenses:
 	@packaging/setup.sh licenses
 	$(DEV) cargo deny --locked check --config packaging/dev/deny.toml licenses
+
+check-release:
+	@packaging/dev/release_checks.py $(ONLY)
 
 SEEDS ?= 1000
 sim: ## Run the fault simulator: [SEEDS=N] [SEED=N] [HOURS=N] [CUSTOMERS=1] [CHANNELS=1]
@@ -170,14 +173,13 @@ chaos: ## Inject seeded faults into live clusters, and count the losses: [FAULTS
 	$(BUILD)
 	$(if $(SEED),SEED=$(SEED)) FAULTS=$(FAULTS) STROWGER_BIN_DIR="$(RELEASE)" $(DEV) $(E2E) --ignored-by 'make chaos'
 
-bench: ## Run and publish the benchmarks: [ONLY=SECTION] [FROM=COMMIT] [SUITE=history|audio]
+bench: ## Measure and publish the README's figures, or others: [ONLY=SECTION] [FROM=COMMIT] [SUITE=history|audio]
 	$(call choose,SUITE,figures history audio)
 	@$(MAKE) --no-print-directory bench-$(or $(SUITE),figures)
 
-bench-figures: FROM ?= f97a28fe
 bench-figures:
 	@packaging/setup.sh bench
-	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)
+	@$(if $(filter audio,$(ONLY)),packaging/setup.sh pesq >/dev/null)
 	from=$(if $(FROM),$$($(BUILD_FROM))) && \
 	(export STROWGER_COMMIT=$$(packaging/dev/bench-commit.sh) && $(BUILD)) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \

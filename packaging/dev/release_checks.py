@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+"""Runs the release checks that have not passed on the current sources, and prints a table.
+
+The arguments select checks by name. Results are kept in packaging/release-checks.json, so a run
+resumes after an interruption, and also on another machine once that file is committed.
+"""
+
+import hashlib
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import TypedDict
+
+RESULTS = Path("packaging/release-checks.json")
+# No check depends on these. `make test` covers the manual's examples and the sealed fixtures.
+IGNORED = (
+    "*.md",
+    "docs/images",
+    "tests/benches",
+    "tests/fixtures",
+    "packaging/releases.toml",
+    RESULTS,
+)
+DEBUG_PARTS = ("crates", "scenarios", "failover", "providers", "browser", "interop")
+# Those without a release build come first, so that their failures show early.
+CHECKS: dict[str, str] = {
+    "licenses": "check PART=licenses",
+    **{
+        part: f"test-long PART={part}" for part in (*DEBUG_PARTS, "core", "sim", "sim-bugs", "load")
+    },
+    "chaos": "chaos",
+    "soak": "test-long PART=soak MINUTES=30",
+    **{f"upgrade-{commit}": f"upgrade FROM={commit}" for commit in ("f97a28fe", "e448b38f")},
+}
+# Variables that would shrink a check, or reach it from the calling make.
+OVERRIDES = ("MAKEFLAGS", "MFLAGS", "PART", "ONLY", "SEED", "SEEDS", "FAULTS", "MINUTES")
+
+
+class Result(TypedDict):
+    """The last run of a check."""
+
+    sources: str
+    passed: bool
+    minutes: int
+
+
+def git(*arguments: str) -> bytes:
+    """Runs git on the files that the checks depend on."""
+    return subprocess.check_output(
+        ["git", *arguments, "--", ".", *(f":!{path}" for path in IGNORED)]
+    )
+
+
+def sources() -> str:
+    """A hash of the committed sources."""
+    if changes := git("status", "--porcelain"):
+        sys.exit(f"release checks: commit these changes first:\n{changes.decode()}")
+    return hashlib.sha256(git("ls-files", "--stage")).hexdigest()[:16]
+
+
+def status(result: Result | None, current: str) -> str:
+    """The state of a check on the current sources."""
+    if result is None:
+        return "not run"
+    if result["sources"] != current:
+        return "outdated"
+    return "passed" if result["passed"] else "FAILED"
+
+
+def main(selected: list[str]) -> int:
+    """Returns 0 if the selected checks have passed."""
+    if unknown := [name for name in selected if name not in CHECKS]:
+        sys.exit(f"release checks: no check is named {unknown[0]}; use {' '.join(CHECKS)}")
+    current = sources()
+    results: dict[str, Result] = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+    environment = {name: value for name, value in os.environ.items() if name not in OVERRIDES}
+    for name in selected:
+        if status(results.get(name), current) == "passed":
+            continue
+        print(f"release checks: make {CHECKS[name]}", flush=True)
+        started = time.monotonic()
+        code = subprocess.run(
+            ["make", *CHECKS[name].split()], env=environment, check=False
+        ).returncode
+        if sources() != current:
+            sys.exit(f"release checks: the sources changed during {name}; run it again")
+        results[name] = Result(
+            sources=current, passed=code == 0, minutes=round((time.monotonic() - started) / 60)
+        )
+        partial = RESULTS.with_suffix(".part")
+        partial.write_text(json.dumps(results, indent=2, sort_keys=True) + "\n")
+        partial.replace(RESULTS)
+    print(f"\n{'CHECK':18}{'RESULT':10}{'MINUTES':>7}  COMMAND")
+    for name, command in CHECKS.items():
+        result = results.get(name)
+        minutes = result["minutes"] if result else "-"
+        print(f"{name:18}{status(result, current):10}{minutes:>7}  make {command}")
+    return int(any(status(results.get(name), current) != "passed" for name in selected))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:] or list(CHECKS)))
