@@ -60,8 +60,8 @@ fn recording_list_shows_the_review_score() {
     let recordings = ["Well explained.", ""].map(recording);
     let text = list(Output::Table, &shape::RECORDING, &recordings);
     let lines: Vec<&str> = text.lines().skip(1).collect();
-    assert!(lines[0].ends_with("4 by sue: Well explained."), "{text}");
-    assert!(lines[1].ends_with("4 by sue"), "{text}");
+    assert!(lines[0].contains(" 4 by sue: Well explained. "), "{text}");
+    assert!(lines[1].contains(" 4 by sue "), "{text}");
 }
 
 #[test]

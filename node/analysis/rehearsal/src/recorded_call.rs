@@ -75,8 +75,10 @@ impl RecordedCall {
         let values: Variables =
             names.iter().filter_map(|name| Some((name.clone(), self.data.get(name)?.clone()))).collect();
         let is_unanswered = names.iter().any(|name| self.unanswered.contains(name));
-        if let Some(failure) = self.secret_failure(site, run) {
-            return Some(failure);
+        match self.secret_input(site, run) {
+            Some(IvrInput::Code { is_valid: true }) if !values.is_empty() => return Some(IvrInput::Found(values)),
+            Some(input) => return Some(input),
+            None => {}
         }
         match (step, expected) {
             (_, ExpectedInput::Lookup | ExpectedInput::SecureDtmf(_)) if !values.is_empty() => {
@@ -103,8 +105,8 @@ impl RecordedCall {
         }
     }
 
-    /// The input of a caller who did not pass this secret step, or whose digits its new rule cannot accept.
-    fn secret_failure(&self, site: &Site, run: &ScriptRun) -> Option<IvrInput> {
+    /// The caller's recorded result at this secret step, unless its new rule cannot accept their digits.
+    fn secret_input(&self, site: &Site, run: &ScriptRun) -> Option<IvrInput> {
         let (earlier, rest) = steps(site, &run.script).split_at_checked(run.step)?;
         let new = rest.first()?.secret_rule()?;
         let sessions = self.codes.iter().filter(|(script, ..)| *script == run.script);
@@ -116,7 +118,7 @@ impl RecordedCall {
             (DigitRule::Code(old), DigitRule::Code(new)) => old != new,
             _ => false,
         };
-        is_rejected.then_some(IvrInput::Code { is_valid: false })
+        Some(IvrInput::Code { is_valid: !is_rejected })
     }
 
     /// The script whose input applies to this one: itself, or the other menu of a canary.
