@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prepares a Debian machine that has only rustup, and runs cargo with what was prepared.
+# Prepares a Debian machine that has only rustup and Node.js, and runs cargo with what was prepared.
 #
 #   packaging/setup.sh build         what a release build needs: packages, toolchain, RocksDB from source
 #   packaging/setup.sh debug         what a debug build needs: the same, with a prebuilt RocksDB if possible
@@ -29,6 +29,7 @@
 #   packaging/setup.sh databases     PostgreSQL and MariaDB; prints the folder of PostgreSQL's programs
 #   packaging/setup.sh book          mdBook
 #   packaging/setup.sh licenses      cargo-deny
+#   packaging/setup.sh node          checks the version of Node.js
 #   packaging/setup.sh apt PKG ...   the Debian packages that are missing of these
 #   packaging/setup.sh run CMD ...   CMD in the environment of a release build
 #   packaging/setup.sh dev CMD ...   CMD in the environment of a debug build
@@ -44,8 +45,6 @@ cache=${STROWGER_CACHE:-${XDG_CACHE_HOME:-${HOME:?HOME is not set}/.cache}/strow
 export PATH=$PATH:$cache/tools/cargo-nextest/bin:$cache/tools/cargo-deny/bin:$cache/tools/mdbook/bin
 
 build_packages=(g++ make cmake libclang-dev ccache)
-# Node.js often comes from elsewhere, and an offline build needs none.
-[ -n "${STROWGER_NODE_MODULES:-}" ] || command -v npm >/dev/null || build_packages+=(npm)
 package_packages=(dpkg-dev)
 demo_packages=(espeak-ng libspandsp-dev ghostscript)
 test_packages=(
@@ -93,6 +92,14 @@ need_packages() {
     "${apt[@]}" update >&2
     "${apt[@]}" install --no-install-recommends "${missing[@]}" >&2 \
         || fail "apt could not install ${missing[*]}; see its message above"
+}
+
+# Debian's package is too old.
+need_node() {
+    local version
+    version=$(node --version 2>/dev/null) || version=none
+    [[ $version =~ ^v([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 26 ] && return
+    fail "Node.js 26 or newer is required (found: $version); please install it from nodejs.org"
 }
 
 # Uses the pinned toolchain under whatever name it is installed, so that a machine whose
@@ -452,19 +459,20 @@ prepare_databases() {
     dirname "$(compgen -G "$found" | sort -V | tail -n 1)"
 }
 
-# Prints the llvm-profdata of the toolchain, or else installs Debian's, which reads the same counts.
+# Prints the path of the toolchain's llvm-profdata. Debian's is too old for the raw profile format.
 prepare_profdata() {
     local own
     choose_toolchain
     own=$(rustc --print target-libdir)/../bin/llvm-profdata
-    [ ! -x "$own" ] || { echo "$own"; return; }
-    need_packages "tuning" llvm-19
-    command -v llvm-profdata-19
+    [ -x "$own" ] || rustup component add llvm-tools >&2 \
+        || fail "rustup could not install llvm-tools; to build without PGO, pass TUNED= to make"
+    echo "$own"
 }
 
 case ${1:-} in
 build | debug | demo | test | bench | package)
     need_packages "the build" "${build_packages[@]}"
+    [ -n "${STROWGER_NODE_MODULES:-}" ] || need_node
     [ "$1" != package ] || need_packages "the package" "${package_packages[@]}"
     [ "$1" != demo ] || need_packages "the demo" "${demo_packages[@]}"
     [[ $1 = @(build|debug|demo|package) ]] || need_packages "the tests" "${test_packages[@]}"
@@ -485,6 +493,9 @@ book)
 licenses)
     choose_toolchain
     need_cargo_tool cargo-deny 0.19.0
+    ;;
+node)
+    need_node
     ;;
 apt)
     need_packages "development tools" "${@:2}"
@@ -510,22 +521,22 @@ firefox)
     command -v firefox-esr
     ;;
 axe)
-    prefix=$cache/tools/axe-core-4.14.1
-    command -v npm >/dev/null || need_packages "axe-core" npm
+    prefix=$cache/tools/axe-core-4.14.2
+    need_node
     [ -f "$prefix/package-lock.json" ] \
-        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts axe-core@4.14.1 >&2
+        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts axe-core@4.14.2 >&2
     echo "$prefix/node_modules/axe-core/axe.min.js"
     ;;
 smpp)
     prefix=$cache/tools/smpp-0.5.1
-    command -v npm >/dev/null || need_packages "an SMSC" npm
+    need_node
     [ -f "$prefix/package-lock.json" ] \
         || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts smpp@0.5.1 >&2
     echo "$prefix/node_modules/smpp/lib/smpp.js"
     ;;
 ami)
     prefix=$cache/tools/ami-clients-1.4-0.2.0
-    command -v npm >/dev/null || need_packages "AMI clients" npm
+    need_node
     [ -f "$prefix/package-lock.json" ] \
         || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts asterisk-manager@0.2.0 >&2
     if [ ! -d "$prefix/python/panoramisk" ]; then
@@ -574,10 +585,10 @@ databases)
     prepare_databases
     ;;
 oidc)
-    prefix=$cache/tools/oidc-provider-8.8.1
-    command -v npm >/dev/null || need_packages "an OpenID provider" npm
+    prefix=$cache/tools/oidc-provider-9.17.0
+    need_node
     [ -f "$prefix/package-lock.json" ] \
-        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts oidc-provider@8.8.1 >&2
+        || npm install --prefix "$prefix" --no-audit --no-fund --ignore-scripts oidc-provider@9.17.0 >&2
     echo "$prefix/node_modules/oidc-provider/lib/index.js"
     ;;
 whisper)

@@ -36,7 +36,7 @@ impl CallLimiter {
     fn acquire_below(&self, limit: usize) -> Option<CallPermit> {
         let admitted = self
             .live
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, |live| (live < limit).then_some(live + 1))
+            .try_update(Ordering::AcqRel, Ordering::Acquire, |live| (live < limit).then_some(live + 1))
             .is_ok();
         admitted.then(|| CallPermit { live: Arc::clone(&self.live) })
     }

@@ -191,7 +191,7 @@ pub fn format_timestamp(time: &str) -> String {
 pub fn format_local_time(time: &str, zone: &jiff::tz::TimeZone) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if *zone != jiff::tz::TimeZone::UTC => {
-            let local = t.to_zoned(zone.clone());
+            let local = t.to_zoned_datetime(zone.clone());
             local.strftime("%Y-%m-%d %H:%M:%S%:::z").to_string()
         }
         _ => format_timestamp(time),

@@ -33,7 +33,7 @@ pub fn use_client_certificate(file: &Path) -> Result<(), Failure> {
     let chain = crate::endpoint::read_roots(file)?;
     let key =
         PrivateKeyDer::from_pem_file(file).map_err(|_| Failure::secret(file, "no private key found; append it"))?;
-    let key = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
+    let key = CertifiedKey::from_der(chain, key, &strowger_types::tls_provider!());
     let key = key.map_err(|error| Failure::secret(file, error))?;
     CLIENT_CERTIFICATE.get_or_init(|| Arc::new(key));
     Ok(())
@@ -45,7 +45,7 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
     for root in roots {
         store.add(root.clone())?;
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(strowger_types::tls_provider!());
     let verifier = Arc::new(ClusterVerifier { roots: store, provider: Arc::clone(&provider) });
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
@@ -120,7 +120,7 @@ pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure>
 }
 
 fn presented_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std::error::Error>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(strowger_types::tls_provider!());
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -276,7 +276,7 @@ mod tests {
         params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
         params.not_after = rcgen::date_time_ymd(year, 1, 1);
         let certificate = params.signed_by(&key, &authority.issuer).expect("signed");
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(strowger_types::tls_provider!());
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

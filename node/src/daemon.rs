@@ -395,7 +395,7 @@ impl Node {
                 workers: runtime::media_threads(),
                 ports: config.listen.rtp.clone(),
                 pairs_max: fd_limit::fd_budget().rtp_pairs,
-                kernel_relay: Some(config.listen.address).filter(|_| config.listen.rtp_in_kernel),
+                kernel_relay: config.listen.rtp_in_kernel.then_some(config.listen.address),
                 ..EngineConfig::default()
             },
             ports: SipPorts {

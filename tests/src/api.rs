@@ -50,7 +50,8 @@ impl Api {
     pub fn with_ca(base: &str, token: &str, ca_pem: &[u8]) -> Self {
         let ca = Certificate::from_pem(ca_pem).expect("a PEM certificate");
         let tls = TlsConfig::builder().root_certs(RootCerts::new_with_certs(&[ca]));
-        Self::with_tls(base, token, REQUEST_TIMEOUT, tls.build())
+        let provider = strowger_types::tls_provider!();
+        Self::with_tls(base, token, REQUEST_TIMEOUT, tls.unversioned_rustls_crypto_provider(provider.into()).build())
     }
 
     fn with_tls(base: &str, token: &str, timeout: Duration, tls: TlsConfig) -> Self {

@@ -10,11 +10,9 @@ pub fn dir() -> PathBuf {
         return PathBuf::from(dir);
     }
     let exe = std::env::current_exe().expect("the current executable has a path");
-    let deps = exe.parent().expect("the executable has a parent directory");
-    match deps.file_name().and_then(|name| name.to_str()) {
-        Some("deps") => deps.parent().expect("deps has a parent directory").to_owned(),
-        _ => deps.to_owned(),
-    }
+    // Cargo puts test executables in PROFILE/build/PACKAGE/HASH/out.
+    let depth = if exe.parent().is_some_and(|dir| dir.ends_with("out")) { 5 } else { 1 };
+    exe.ancestors().nth(depth).expect("the executable is in Cargo's target directory").to_owned()
 }
 
 /// The path of the binary `name`. Panics with a build hint if it does not exist.

@@ -172,8 +172,8 @@ impl Softphone {
     pub fn tone_windows(&self, hz: u32) -> usize {
         // linphone only writes the header when the call ends, so skip it.
         let bytes = std::fs::read(self.temp_dir.path().join("heard.wav")).unwrap_or_default();
-        let samples = bytes.chunks_exact(2).skip(WAV_HEADER_BYTES / 2);
-        let samples = samples.map(|sample| i16::from_le_bytes([sample[0], sample[1]]));
+        let samples = bytes.as_chunks::<2>().0.iter().skip(WAV_HEADER_BYTES / 2);
+        let samples = samples.map(|sample| i16::from_le_bytes(*sample));
         tone::tone_windows(&samples.collect::<Vec<_>>(), tone::RATE, hz)
     }
 

@@ -46,6 +46,7 @@ impl Terminal {
         drop(slave);
         let input = File::from(pair.master);
         let mut output = input.try_clone().expect("clonable file handle");
+        let [rows, columns] = [rows, columns].map(|size| size.try_into().expect("a positive size"));
         let screen = Arc::new(Mutex::new(vt100::Parser::new(rows, columns, 0)));
         let parser = Arc::clone(&screen);
         std::thread::spawn(move || {

@@ -49,7 +49,7 @@ pub fn read_wav(path: &Path) -> Option<(u32, Vec<i16>)> {
     let mixed = samples
         .chunks_exact(2 * usize::from(channels))
         .map(|frame| {
-            let pairs = frame.chunks_exact(2).map(|s| i32::from(i16::from_le_bytes([s[0], s[1]])));
+            let pairs = frame.as_chunks::<2>().0.iter().map(|s| i32::from(i16::from_le_bytes(*s)));
             (pairs.sum::<i32>() / i32::from(channels)) as i16
         })
         .collect();

@@ -815,7 +815,6 @@ fn reply_key(node: NodeNumber, incarnation: IncarnationNumber, sequence: u64) ->
 }
 
 fn read_reply_key(key: &[u8]) -> Option<(NodeNumber, IncarnationNumber, u64)> {
-    let mut parts = key.chunks_exact(8).map(|part| part.try_into().map(u64::from_be_bytes));
-    let mut next = || parts.next()?.ok();
-    Some((next()?, next()?, next()?))
+    let mut parts = key.as_chunks::<8>().0.iter().copied().map(u64::from_be_bytes);
+    Some((parts.next()?, parts.next()?, parts.next()?))
 }

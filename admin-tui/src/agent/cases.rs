@@ -84,6 +84,6 @@ impl Cases {
             list.retain(|listed| listed.state != "closed");
         }
         self.selected_id = (!is_closed).then(|| case.id.clone());
-        self.opened = Some(case).filter(|_| !is_closed);
+        self.opened = (!is_closed).then_some(case);
     }
 }

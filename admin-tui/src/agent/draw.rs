@@ -373,7 +373,7 @@ fn call_details(app: &App, call: &DeskCall, screen_pop: &DeskScreenPop) -> Strin
 
 fn day(at: &str, zone: &TimeZone) -> Option<jiff::civil::Date> {
     let at = at.parse::<Timestamp>().ok()?;
-    Some(at.to_zoned(zone.clone()).date())
+    Some(at.to_zoned_datetime(zone.clone()).date())
 }
 
 fn contact_rows(app: &App, columns: usize, theme: Theme) -> Vec<Row> {
@@ -389,7 +389,7 @@ fn contact_rows(app: &App, columns: usize, theme: Theme) -> Vec<Row> {
 
 /// Formats a timestamp in the site's time zone, with only the date if it is in another year; `None` if it is invalid.
 fn format_time(app: &App, at: &str) -> Option<String> {
-    let local = |at: &str| Some(at.parse::<Timestamp>().ok()?.to_zoned(app.zone.clone()));
+    let local = |at: &str| Some(at.parse::<Timestamp>().ok()?.to_zoned_datetime(app.zone.clone()));
     let at = local(at)?;
     let is_this_year = local(&app.desk.at).is_none_or(|now| now.year() == at.year());
     let format = match (app.language, is_this_year) {

@@ -317,7 +317,7 @@ pub fn follow_up_times(desk: &Desk, zone: &TimeZone) -> [(Text, Option<String>);
     let now = text::parse_timestamp_ms(&desk.at).unwrap_or_default();
     let at = |ms: i64| Timestamp::from_millisecond(now + ms).unwrap_or_default();
     let morning = |ms: i64| {
-        let day = at(ms).to_zoned(zone.clone());
+        let day = at(ms).to_zoned_datetime(zone.clone());
         Some(day.strftime("%Y-%m-%d 09:00").to_string())
     };
     [

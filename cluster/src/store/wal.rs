@@ -61,7 +61,7 @@ fn torn_tail(log: &[u8]) -> Option<usize> {
     let record = log.get(offset..end)?;
     let ends_unwritten = record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER_LEN - 1..)?);
     let sectors = log.get(offset.next_multiple_of(SECTOR_LEN)..end).unwrap_or_default();
-    let has_hole = sectors.chunks_exact(SECTOR_LEN).any(is_zero);
+    let has_hole = sectors.as_chunks::<SECTOR_LEN>().0.iter().any(|sector| is_zero(sector));
     // A valid later write means that the damaged one may have been synced and acknowledged, so it must not be
     // truncated.
     let starts_write = |at: usize| {

@@ -64,7 +64,7 @@ fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, BoxErr
     let (certificate, key) = identity.issue(ca, &[], SanFormat::Standard, &NO_EXPIRY)?;
     // A joining node compares the CA certificate with the hash in its token.
     let chain = vec![certificate.into(), ca.certificate.clone().into()];
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = strowger_types::tls_provider!();
     Ok(Arc::new(CertifiedKey::from_der(chain, PrivatePkcs8KeyDer::from(key).into(), &provider)?))
 }
 

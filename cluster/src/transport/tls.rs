@@ -26,7 +26,7 @@ pub const ALPN_JOIN: &[u8] = b"strowger-join/1";
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(strowger_types::tls_provider!())
 }
 
 /// Builds the root store. Trust anchors have no validity period, so neither an expired CA nor a wrong clock can

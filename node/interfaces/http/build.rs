@@ -52,7 +52,7 @@ fn install(work: &Path) -> io::Result<PathBuf> {
         .current_dir(work));
     installed.map_err(|error| {
         let cause = match error.kind() {
-            io::ErrorKind::NotFound => "npm is missing. Install it (apt install npm)".to_owned(),
+            io::ErrorKind::NotFound => "npm is missing. Install Node.js 26 or newer".to_owned(),
             _ => format!("{error}. Check the connection to the npm registry"),
         };
         io::Error::other(format!("{cause}, or set {NODE_MODULES_VAR} as docs/start/install.md describes"))

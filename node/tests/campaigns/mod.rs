@@ -57,7 +57,7 @@ async fn campaign_bench_with(extra: &str) -> Bench {
     let body = upload(&site, &[], false);
     let (status, _, text) = bench.request("POST", "/v1/site", Some(&body)).await;
     assert_eq!(status, 200, "{text}");
-    let day = jiff::Zoned::now().date() - jiff::Span::new().days(800);
+    let day = jiff::ZonedDateTime::now().date() - jiff::Span::new().days(800);
     for (customer, number, product, model) in
         [("C1", NUMBER, "HP-9", "Heat pump 9"), ("C2", "+493012345679", "WM-7", "Washing machine 7")]
     {

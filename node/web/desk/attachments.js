@@ -18,19 +18,26 @@ export const download = (path, { id, name }) => attempt(async () => {
   URL.revokeObjectURL(href);
 });
 
+/** @typedef {{path: string, label: string, isPage: boolean}} PreviewProps */
+/** @typedef {{url: string, isZoomed: boolean, hasFailed: boolean}} PreviewState */
+
 /**
  * An image that loads when it scrolls into view. Its box has a fixed height, so that the transcript does not jump.
- * @extends {Component<{path: string, label: string, isPage: boolean}, {url: string, isZoomed: boolean, hasFailed: boolean}>}
+ * @extends {Component<PreviewProps, PreviewState>}
  */
 class Preview extends Component {
   state = { url: '', isZoomed: false, hasFailed: false };
   #observer = new IntersectionObserver((entries) => entries.some(({ isIntersecting }) => isIntersecting) && this.#load());
+  #isMounted = true;
+  /** @type {{current: Element | null}} */
+  #box = { current: null };
 
   componentDidMount() {
-    if (this.base) this.#observer.observe(this.base);
+    if (this.#box.current) this.#observer.observe(this.#box.current);
   }
 
   componentWillUnmount() {
+    this.#isMounted = false;
     this.#observer.disconnect();
     URL.revokeObjectURL(this.state.url);
   }
@@ -38,18 +45,18 @@ class Preview extends Component {
   #load() {
     this.#observer.disconnect();
     loading = loading.then(async () => {
-      const image = this.base?.isConnected && await store.link.download(this.props.path);
+      const image = this.#isMounted && await store.link.download(this.props.path);
       URL.revokeObjectURL(this.state.url);
-      if (this.base?.isConnected) this.setState({ url: URL.createObjectURL(image), hasFailed: false });
+      if (image && this.#isMounted) this.setState({ url: URL.createObjectURL(image), hasFailed: false });
     }).catch(() => this.setState({ hasFailed: true }));
   }
 
   render() {
     const [{ label, isPage }, { url, isZoomed, hasFailed }] = [this.props, this.state];
     if (hasFailed) return Button(say('preview_failed'), () => this.#load(), { tone: 'preview dim' });
-    const toggle = () => this.setState({ isZoomed: !isZoomed }, () => this.base?.scrollIntoView({ block: 'nearest' }));
+    const toggle = () => this.setState({ isZoomed: !isZoomed }, () => this.#box.current?.scrollIntoView({ block: 'nearest' }));
     return html`
-      <button type="button" class="preview ${isPage ? 'sheet' : ''}" aria-label=${label} aria-expanded=${isZoomed} onClick=${toggle}>
+      <button ref=${this.#box} type="button" class="preview ${isPage ? 'sheet' : ''}" aria-label=${label} aria-expanded=${isZoomed} onClick=${toggle}>
         ${url && html`<img src=${url} alt=${label} onError=${() => this.setState({ hasFailed: true })} />`}
       </button>`;
   }

@@ -50,9 +50,12 @@ function DeliveryFailure(message, controls) {
   return html`<div class="callout error">${Icon('triangle-alert')}<div>${text}${controls?.failure(message)}</div></div>`;
 }
 
+/** @typedef {{log: MessageLog, message: Message, version: string, controls?: MessageControls}} BubbleProps */
+/** @typedef {{isUnfolded: boolean, frame: string}} BubbleState */
+
 /**
  * It renders again only if its message or `version` changes, so a long transcript costs little.
- * @extends {Component<{log: MessageLog, message: Message, version: string, controls?: MessageControls}, {isUnfolded: boolean, frame: string}>}
+ * @extends {Component<BubbleProps, BubbleState>}
  */
 export class Bubble extends Component {
   state = { isUnfolded: false, frame: '' };

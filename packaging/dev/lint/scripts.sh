@@ -72,7 +72,7 @@ fi
 if [ ${#web[@]} -gt 0 ]; then
     tools=$(tools_dir "$config/package.json")
     if [ ! -e "$tools/installed" ]; then
-        command -v npm >/dev/null || packaging/setup.sh apt npm
+        packaging/setup.sh node
         install -D -m 644 -t "$tools" "$config/package.json"
         npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts --loglevel error
         touch "$tools/installed"
@@ -85,7 +85,8 @@ if [ ${#web[@]} -gt 0 ]; then
     if [ ${#web_source[@]} -gt 0 ]; then
         web_source=("${web_source[@]/#"$config"/$tools}")
         code=0
-        report=$("$tools/node_modules/.bin/tsc" --noEmit --strict --allowJs --checkJs --skipLibCheck \
+        # typescript-eslint needs the API of TypeScript 6, so version 7 is installed under an alias.
+        report=$("$tools/node_modules/typescript-7/bin/tsc" --noEmit --strict --allowJs --checkJs --skipLibCheck \
             --target es2022 --module preserve --pretty false "${web_source[@]}") || code=$?
         # tsc also reports on the exempt files that a checked file imports.
         [ "$code" -eq 0 ] || awk -F'(' '

@@ -123,7 +123,7 @@ async fn admit(handle: NodeHandle, far: u64) {
                     return;
                 };
                 process.admitting.remove(&far);
-                let far_end = Some(far).filter(|_| !is_cancelled);
+                let far_end = (!is_cancelled).then_some(far);
                 process.legs.insert(leg, Leg::new(call, far_end, epoch, true));
                 if is_cancelled {
                     // The caller hung up before the leg was created.

@@ -112,7 +112,7 @@ impl Engine {
             if exists {
                 self.count_agent(&agent, StatsEvent::RepeatCall);
             }
-            let agent = Some(&agent.1).filter(|_| exists);
+            let agent = exists.then_some(&agent.1);
             self.attach_stats_event(contact.call, Some(queue), agent, StatsEvent::RepeatCall);
             return;
         }

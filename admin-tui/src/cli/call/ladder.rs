@@ -77,7 +77,7 @@ pub fn show(session: &Session, mut request: Request<SipTrace>, args: &TraceArgs)
 fn render_ladder(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
     let rows = steps.iter().map(|step| {
         let time = step.at.parse::<Timestamp>().map(|at| {
-            let at = at.to_zoned(zone.clone());
+            let at = at.to_zoned_datetime(zone.clone());
             at.strftime("%H:%M:%S%.3f").to_string()
         });
         let (peer, direction) = match (&step.text, step.is_sent) {

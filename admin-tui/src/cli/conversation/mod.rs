@@ -159,7 +159,7 @@ pub enum InteractionVerb {
 pub struct Filter {
     /// Filter by state; with a period, the default is all
     #[arg(long, default_value = "open", value_parser = STATES)]
-    #[arg(default_value_if("from", IsPresent, "all"), default_value_if("to", IsPresent, "all"))]
+    #[arg(default_value_ifs(["from", "to"].map(|bound| (bound, IsPresent, "all"))))]
     state: String,
     #[command(flatten)]
     range: listing::TimeRange,

@@ -187,7 +187,7 @@ fn warn_if_suspicious(session: &Session, record: &Record) {
         true => session.zone(),
         false => TimeZone::UTC,
     };
-    let today = jiff::Timestamp::now().to_zoned(zone).date().to_string();
+    let today = jiff::Timestamp::now().to_zoned_datetime(zone).date().to_string();
     if let Some(warning) = record_warning(kind, customer.as_deref(), fields, &today) {
         eprintln!("saved with a warning: {}", sanitise(&warning));
     }

@@ -67,7 +67,7 @@ fn draw_title_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) 
         _ => translations.translate("polling").to_owned(),
     };
     let clock = model.clock_ms(now).and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-    let clock = clock.map(|clock| clock.to_zoned(model.zone()).strftime("%H:%M:%S %Z").to_string());
+    let clock = clock.map(|clock| clock.to_zoned_datetime(model.zone()).strftime("%H:%M:%S %Z").to_string());
     let style = if lacks_quorum || is_stale { theme.alarm() } else { theme.tone(Tone::Plain) };
     let start = canvas.put_right(area, 0, &format!(" {} {status} ", clock.unwrap_or_default()), style);
     if let Some(node) = &app.connection.node {

@@ -145,7 +145,7 @@ pub fn charts(ctx: &ViewContext<'_>, view: View) -> Option<[Chart; 2]> {
     if view == View::Staffing {
         return selected_pool(ctx).map(|pool| staffing_charts(ctx, pool));
     }
-    let (stored, day) = (hourly(ctx, view)?, ctx.model.historical.day(view)?.to_zoned(ctx.model.zone()).ok()?);
+    let (stored, day) = (hourly(ctx, view)?, ctx.model.historical.day(view)?.to_zoned_datetime(ctx.model.zone()).ok()?);
     let end = day.tomorrow().ok()?.timestamp();
     let chart = |title: &str, is_percent: bool, value: fn(&CallStats) -> Option<u64>| {
         let hours =
@@ -188,7 +188,7 @@ fn hourly<'a>(ctx: &ViewContext<'a>, view: View) -> Option<&'a [CallStats]> {
 }
 
 fn hour_label(ctx: &ViewContext<'_>, at: Timestamp) -> String {
-    at.to_zoned(ctx.model.zone()).strftime("%H:%M").to_string()
+    at.to_zoned_datetime(ctx.model.zone()).strftime("%H:%M").to_string()
 }
 
 /// Labels every third hour.

@@ -158,7 +158,7 @@ impl App {
             return;
         }
         let clock = self.model.clock_ms(now).and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        self.model.historical.today = clock.map(|clock| clock.to_zoned(self.model.zone()).date());
+        self.model.historical.today = clock.map(|clock| clock.to_zoned_datetime(self.model.zone()).date());
         if self.view == View::FullText {
             let terms = self.filter().trim().to_owned();
             if self.mode != Mode::Filter && terms != self.model.historical.terms {

@@ -50,7 +50,10 @@ fn diagram(ctx: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
     }
     let width = ladder.steps.iter().map(|step| text::width(peer(step))).max().unwrap_or(0);
     for (index, step) in ladder.steps.iter().enumerate() {
-        let time = step.at.parse::<Timestamp>().map(|at| at.to_zoned(ctx.model.zone()).strftime("%T%.3f").to_string());
+        let time = step
+            .at
+            .parse::<Timestamp>()
+            .map(|at| at.to_zoned_datetime(ctx.model.zone()).strftime("%T%.3f").to_string());
         let (arrow, tone) = arrow(step);
         let drawn = format!("{} {} {arrow}", time.unwrap_or_default(), text::fit_right(peer(step), width));
         lines.push(line(&drawn, tone).with_target(TargetKind::Ladder, &format!("{call}#{index}")));

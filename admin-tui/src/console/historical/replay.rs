@@ -43,7 +43,10 @@ pub(super) fn summary(ctx: &ViewContext<'_>) -> Vec<Cell> {
     let Some(replay) = ctx.model.historical.last_replay() else {
         return Vec::new();
     };
-    let time = replay.at.parse::<Timestamp>().map(|at| at.to_zoned(ctx.model.zone()).strftime("%F %T %Z").to_string());
+    let time = replay
+        .at
+        .parse::<Timestamp>()
+        .map(|at| at.to_zoned_datetime(ctx.model.zone()).strftime("%F %T %Z").to_string());
     let mut title = ctx.format("REPLAY {time}", &[("time", time.as_deref().unwrap_or(&replay.at))]);
     if ctx.model.historical.list_data(View::Replay).is_none() {
         title = format!("{title} {}", ctx.translate("loading…"));

@@ -76,7 +76,7 @@ impl ViewContext<'_> {
             return cell(&time.replacen('T', " ", 1));
         };
         let now = self.model.clock_ms(self.now).and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-        let [local, now] = [stamp, now.unwrap_or(stamp)].map(|stamp| stamp.to_zoned(self.model.zone()));
+        let [local, now] = [stamp, now.unwrap_or(stamp)].map(|stamp| stamp.to_zoned_datetime(self.model.zone()));
         let format = if local.year() == now.year() { "%m-%d %H:%M" } else { "%Y-%m-%d %H:%M" };
         cell(&local.strftime(format).to_string()).with_sort_key(stamp.as_millisecond().unsigned_abs())
     }

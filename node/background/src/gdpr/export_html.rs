@@ -125,7 +125,7 @@ impl<'a, W: Write> Page<'a, W> {
     fn write_text(&mut self, text: &str) -> io::Result<()> {
         let timestamp = text.ends_with('Z').then(|| text.parse::<Timestamp>().ok());
         if let Some(timestamp) = timestamp.flatten() {
-            let local = timestamp.to_zoned(self.zone.clone());
+            let local = timestamp.to_zoned_datetime(self.zone.clone());
             return write!(self.out, "{}", local.strftime("%Y-%m-%d %H:%M:%S"));
         }
         self.out.write_all(html::escape(text).as_bytes())

@@ -154,7 +154,7 @@ fn compose(notification: &Notification) -> (String, String) {
     let number = number.map(|number| number.replace(char::is_control, " "));
     let left_at = row.left_at.timestamp().unwrap_or(Timestamp::MAX);
     let timezone = TimeZone::get(&notification.timezone).unwrap_or(TimeZone::UTC);
-    let left_at = left_at.to_zoned(timezone);
+    let left_at = left_at.to_zoned_datetime(timezone);
     let left_at = left_at.strftime("%Y-%m-%d %H:%M").to_string();
     let (seconds, mailbox) = (row.length_ms().div_ceil(1_000), &row.mailbox);
     match notification.language {

@@ -333,7 +333,7 @@ fn files_version(files: &TlsFiles) -> String {
 }
 
 fn certified_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<CertifiedKey, String> {
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = strowger_types::tls_provider!();
     CertifiedKey::from_der(chain, key, &provider).map_err(|error| error.to_string())
 }
 
@@ -472,7 +472,7 @@ mod tests {
         let mut roots = RootCertStore::empty();
         let authority = authority.ca_certificate().to_vec();
         roots.add(authority.into()).expect("valid CA certificate");
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(strowger_types::tls_provider!());
         let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
         let verifier = verifier.build().expect("non-empty root store");
         let server = ServerName::try_from(server).expect("a name");

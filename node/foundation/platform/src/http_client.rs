@@ -255,7 +255,7 @@ pub fn root_store(authorities: &[CertificateDer<'_>]) -> rustls::RootCertStore {
 
 /// TLS settings with the same trust store, for protocols other than HTTP.
 pub fn tls_config(authorities: &[CertificateDer<'_>]) -> Result<rustls::ClientConfig, String> {
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = strowger_types::tls_provider!();
     let builder = rustls::ClientConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()
         .map_err(|reason| reason.to_string())?;
@@ -266,7 +266,8 @@ fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
     let roots = roots(authorities).iter();
     let roots: Vec<_> = roots.map(|root| Certificate::from_der(root).to_owned()).collect();
     let roots = if roots.is_empty() { RootCerts::WebPki } else { RootCerts::new_with_certs(&roots) };
-    TlsConfig::builder().root_certs(roots).build()
+    let provider = strowger_types::tls_provider!();
+    TlsConfig::builder().unversioned_rustls_crypto_provider(provider.into()).root_certs(roots).build()
 }
 
 /// Parses a JSON response, ignoring a byte order mark (RFC 8259 §8.1).

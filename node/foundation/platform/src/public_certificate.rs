@@ -35,12 +35,10 @@ impl PublicCertificate {
         let key =
             PrivateKeyDer::from_pem_slice(upload.key.as_bytes()).map_err(|_| "no unencrypted PEM private key found")?;
         let key =
-            CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider()).map_err(
-                |reason| match reason {
-                    rustls::Error::InconsistentKeys(_) => "the key does not match the first certificate".to_owned(),
-                    other => other.to_string(),
-                },
-            )?;
+            CertifiedKey::from_der(chain, key, &strowger_types::tls_provider!()).map_err(|reason| match reason {
+                rustls::Error::InconsistentKeys(_) => "the key does not match the first certificate".to_owned(),
+                other => other.to_string(),
+            })?;
         let time = |at: ASN1Time| TimeMs(u64::try_from(at.timestamp()).unwrap_or(0).saturating_mul(1_000));
         let validity = time(leaf.validity().not_before)..time(leaf.validity().not_after);
         let extension = leaf.subject_alternative_name().ok().flatten();

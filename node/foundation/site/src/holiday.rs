@@ -77,7 +77,7 @@ impl SiteReader<'_> {
     }
 
     fn read_calendar(&mut self, file: &Located<String>) -> Result<Vec<Located<(Date, Date)>>, OperatorError> {
-        let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+        let today = Timestamp::now().to_zoned_datetime(TimeZone::UTC).date();
         let horizon = today.year() + limits::HOLIDAY_YEARS_AHEAD;
         let dates = ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
             let location = error.location(&file.value);

@@ -55,7 +55,7 @@ pub(super) fn parse_voice_name(text: Located<String>) -> Result<String, Operator
 /// Formats a prompt's `play` value for diffs.
 pub(super) fn format_play(prompt: &Prompt) -> String {
     let is_file = prompt.text.is_none() && !prompt.file.is_empty();
-    display::audio_hash(Some(&prompt.audio).filter(|_| is_file))
+    display::audio_hash(is_file.then_some(&prompt.audio))
 }
 
 /// Formats a prompt's `say` value for diffs.

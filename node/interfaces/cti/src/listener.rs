@@ -94,7 +94,7 @@ fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOn
 /// A TLS acceptor using the SIP certificate, which covers the service addresses.
 fn acceptor(context: &NodeContext) -> io::Result<TlsAcceptor> {
     let certificate = context.certificates.sip.clone().ok_or_else(|| io::Error::other("no certificate"))?;
-    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(strowger_types::tls_provider!()))
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .with_no_client_auth()

@@ -127,7 +127,7 @@ pub async fn resolve_customer_filter(
     let found = found.await?;
     let candidates = found.iter().map(|customer| NameCandidate {
         id: customer.profile.id.as_str(),
-        name: Some(customer.profile.name.as_str()).filter(|_| !redacts_names),
+        name: (!redacts_names).then_some(customer.profile.name.as_str()),
     });
     let candidates: Vec<NameCandidate<'_>> = candidates.collect();
     match (NameMatch::resolve_exact(query, candidates.iter().copied()), candidates.as_slice()) {

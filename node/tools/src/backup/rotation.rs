@@ -23,7 +23,7 @@ pub fn backup_path(dir: &Path, now: Timestamp) -> PathBuf {
 /// Parses the timestamp in a backup name; `None` for any other name.
 fn parse_name(name: &str) -> Option<TimeMs> {
     let at = DateTime::strptime(NAME_FORMAT, name).ok()?;
-    let at = at.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    let at = at.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
     Some(TimeMs(at.as_millisecond().try_into().ok()?))
 }
 

@@ -160,7 +160,7 @@ fn days_before(today: Date, days: i64) -> String {
 
 impl Company {
     pub(super) fn generate() -> Self {
-        Self::generate_at(Timestamp::now().to_zoned(TimeZone::UTC).date())
+        Self::generate_at(Timestamp::now().to_zoned_datetime(TimeZone::UTC).date())
     }
 
     fn generate_at(today: Date) -> Self {

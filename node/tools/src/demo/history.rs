@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -70,7 +70,7 @@ pub(super) struct Shift {
 /// The history that has yet to be loaded, as one part per queue and day.
 pub(super) struct Backlog {
     parts: Vec<SyntheticDay>,
-    now: Zoned,
+    now: ZonedDateTime,
 }
 
 /// Loads what the first screens show: yesterday and, with traffic, the last hour. Returns the rest, or `None` if an
@@ -81,7 +81,7 @@ pub(super) async fn load_recent(
     has_traffic: bool,
     has_incidents: bool,
 ) -> Result<Option<Backlog>, DemoClientError> {
-    let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
+    let now = Timestamp::now().to_zoned_datetime(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
     let (last_hour, trends) = last_hour(&now);
     let mut backlog = None;
     if !api.responds_ok(ops::cdr_show(&CallId(1).to_string()).target()).await {
@@ -127,7 +127,7 @@ fn empty_day(queue: &str) -> SyntheticDay {
 /// The shifts and calls of each of [`TEAMS`] on one day.
 type Floor = [(Vec<Shift>, Vec<SyntheticCall>); TEAMS.len()];
 
-fn generate(site: &Site, now: &Zoned, today: Option<Floor>, has_incidents: bool) -> Vec<SyntheticDay> {
+fn generate(site: &Site, now: &ZonedDateTime, today: Option<Floor>, has_incidents: bool) -> Vec<SyntheticDay> {
     let company = Company::generate();
     let (mut business, callers) = (Business::new(&company), company.numbers());
     let (mut parts, mut number, mut span_id) = (Vec::new(), NonZeroU16::MIN, 0);
@@ -181,7 +181,7 @@ fn generate(site: &Site, now: &Zoned, today: Option<Floor>, has_incidents: bool)
     parts
 }
 
-fn past_day(now: &Zoned, offset: i32, callers: &[String], has_incidents: bool) -> Floor {
+fn past_day(now: &ZonedDateTime, offset: i32, callers: &[String], has_incidents: bool) -> Floor {
     let (opens, volume) = opening_time_and_volume(now, offset).unwrap_or_default();
     let mut rng = StdRng::seed_from_u64(offset.unsigned_abs().into());
     TEAMS.map(|(queue, number, share, agents)| {
@@ -203,8 +203,8 @@ fn past_day(now: &Zoned, offset: i32, callers: &[String], has_incidents: bool) -
 }
 
 /// The calls of the last hour that belong to today and have ended, and each queue's trend chart.
-fn last_hour(now: &Zoned) -> (Floor, Value) {
-    let millis = |time: &Zoned| time.timestamp().as_millisecond().unsigned_abs();
+fn last_hour(now: &ZonedDateTime) -> (Floor, Value) {
+    let millis = |time: &ZonedDateTime| time.timestamp().as_millisecond().unsigned_abs();
     let (end, midnight) = (millis(now), now.start_of_day().map_or(0, |start| millis(&start)));
     let (mut rng, callers, mut trends) = (StdRng::seed_from_u64(0), Company::generate().numbers(), BTreeMap::new());
     let floor = TEAMS.map(|(queue, number, _, agents)| {
@@ -235,7 +235,7 @@ fn trend_point(calls: &[SyntheticCall], agents: usize, at: TimeMs) -> Value {
 }
 
 /// Loads the shifts, a paused lead list, the DNC list and the blocklist. The numbers are fictitious.
-async fn load_lists(api: &DemoClient, now: &Zoned) -> Result<(), DemoClientError> {
+async fn load_lists(api: &DemoClient, now: &ZonedDateTime) -> Result<(), DemoClientError> {
     let number = |index: u32| format!("+4930231252{index:02}");
     let leads: Vec<Value> = (1..=20).map(|line| json!({ "line": line, "number": number(60 + line) })).collect();
     let list = ops::list_import("warranty-offer", "autumn-buyers").to_string();
@@ -268,9 +268,9 @@ async fn send(api: &DemoClient, day: &SyntheticDay, trends: &Value) -> Result<()
 }
 
 /// Returns the opening time (08:00) and the call volume in percent of the day `offset` days from today.
-fn opening_time_and_volume(now: &Zoned, offset: i32) -> Option<(u64, u64)> {
+fn opening_time_and_volume(now: &ZonedDateTime, offset: i32) -> Option<(u64, u64)> {
     let day = now.date().checked_add(Span::new().days(offset)).ok()?;
-    let opens = day.at(8, 0, 0, 0).to_zoned(now.time_zone().clone()).ok()?;
+    let opens = day.at(8, 0, 0, 0).to_zoned_datetime(now.time_zone().clone()).ok()?;
     let volume = WEEKDAY_VOLUME.get(usize::try_from(day.weekday().to_monday_zero_offset()).ok()?)?;
     Some((opens.timestamp().as_millisecond().unsigned_abs(), *volume))
 }
@@ -288,7 +288,7 @@ fn shifts(opens: u64, agents: &[&'static str]) -> Vec<Shift> {
 }
 
 /// The rows of the shift table. Today's shifts start now, so that live adherence has something to show.
-fn roster(now: &Zoned) -> Vec<Value> {
+fn roster(now: &ZonedDateTime) -> Vec<Value> {
     let row = |agent: &str, span: Range<u64>, activity: Option<&str>| json!({ "agent": agent, "start": TimeMs(span.start).rfc3339(), "end": TimeMs(span.end).rfc3339(), "activity": activity });
     let start = now.timestamp().as_second().unsigned_abs() / 60 * 60_000;
     let agents = TEAMS.iter().flat_map(|(.., agents)| *agents);
@@ -387,7 +387,7 @@ mod tests {
     #[test]
     fn targets_are_met_on_every_weekday_except_with_incidents() {
         for day in 1..=7 {
-            let now: Zoned = format!("2027-03-0{day}T12:00[Europe/Berlin]").parse().expect("a time");
+            let now: ZonedDateTime = format!("2027-03-0{day}T12:00[Europe/Berlin]").parse().expect("a time");
             let main = |offset, has_incidents| past_day(&now, offset, &[], has_incidents)[0].1.clone();
             assert!(service_level(&main(-1, true)) < Some(75), "{now}");
             // A target's window keeps ever fewer synthetic days as the demo runs.
@@ -404,7 +404,7 @@ mod tests {
 
     #[test]
     fn last_hour_is_above_goal_and_stays_within_today() {
-        let now: Zoned = "2027-03-01T00:20[Europe/Berlin]".parse().expect("a time");
+        let now: ZonedDateTime = "2027-03-01T00:20[Europe/Berlin]".parse().expect("a time");
         let (floor, trends) = last_hour(&now);
         let end = now.timestamp().as_millisecond().unsigned_abs();
         for ((queue, ..), (_, calls)) in TEAMS.iter().zip(floor) {

@@ -76,7 +76,7 @@ mod tests {
             let stream = RtpStream::default();
             let receiver = stream.clone();
             tokio::spawn(async move {
-                for packet in 0.. {
+                for packet in 0..=u32::MAX {
                     if !(1..=lost).contains(&packet) {
                         receiver.on_packet();
                     }

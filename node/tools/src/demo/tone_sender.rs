@@ -96,7 +96,7 @@ async fn send_rtp(socket: &UdpSocket, remote: SocketAddr, payload_type: u8, audi
     let mut sequence = rand::random::<u16>();
     let mut timestamp = rand::random::<u32>();
     let mut first = true;
-    for payload in audio.chunks_exact(SAMPLES).cycle() {
+    for payload in audio.as_chunks::<SAMPLES>().0.iter().cycle() {
         ticker.tick().await;
         let packet = rtp_packet(first, payload_type, sequence, timestamp, ssrc, payload);
         // A packet that cannot be sent is lost, as on any network.

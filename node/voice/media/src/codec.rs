@@ -255,7 +255,7 @@ mod tests {
             let (mut pcma_encoder, mut g722_encoder) = (Encoder::new(Codec::Pcma), Encoder::new(Codec::G722));
             let (mut pcma_decoder, mut g722_decoder) = (Decoder::new(Codec::Pcmu), Decoder::new(Codec::Pcmu));
             let mut received = Vec::new();
-            for frame in sent.chunks_exact(160) {
+            for frame in sent.as_chunks::<160>().0 {
                 let bytes: Vec<u8> = frame.iter().map(|value| pcma_encoder.encode(*value)).collect();
                 let (mut g722_frame, mut pcma_frame) = ([0; 160], [0; 160]);
                 g722_encoder.relay(Codec::Pcma, &bytes, &mut g722_frame, &mut pcma_decoder);

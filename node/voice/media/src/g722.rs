@@ -296,7 +296,7 @@ mod tests {
         assert_eq!(checksum([1, 2, 3].into_iter()), 1_091);
 
         let mut encoder = Encoder::new();
-        let pairs = noise.chunks_exact(2);
+        let pairs = noise.as_chunks::<2>().0.iter();
         let bytes = pairs.map(|pair| encoder.encode([pair[0] as i16, pair[1] as i16]));
         assert_eq!(checksum(bytes.map(u16::from)), 0xf93b_aa92);
 
@@ -319,7 +319,7 @@ mod tests {
         let (mut encoder, mut first, mut late) = (Encoder::new(), Decoder::new(), Decoder::new());
         let noise = noise(16_000);
         let samples: Vec<i16> = noise.iter().map(|value| *value as i16 / 8).collect();
-        for (n, pair) in samples.chunks_exact(2).enumerate() {
+        for (n, pair) in samples.as_chunks::<2>().0.iter().enumerate() {
             let byte = encoder.encode([pair[0], pair[1]]);
             let expected = first.decode(byte);
             // The late decoder misses the first 500 ms and has 200 ms to converge.

@@ -96,8 +96,8 @@ mod tests {
         {
             let mut downsampler = Downsampler::default();
             let pcm = tone(hz, 16_000.0);
-            let pairs = pcm.chunks_exact(2);
-            let narrow: Vec<i16> = pairs.map(|pair| downsampler.downsample([pair[0], pair[1]])).collect();
+            let pairs = pcm.as_chunks::<2>().0.iter();
+            let narrow: Vec<i16> = pairs.map(|pair| downsampler.downsample(*pair)).collect();
             let output_hz = f64::min(hz, 8_000.0 - hz);
             let level = amplitude(&narrow, output_hz, 8_000.0);
             assert!(expected.contains(&level), "{hz} Hz has amplitude {level}");

@@ -396,7 +396,7 @@ mod tests {
         let pcm: Vec<i16> = "159#".chars().flat_map(|key| press(key, 100)).collect();
         let (mut encoder, mut detector) = (Encoder::new(Codec::Opus), InbandDtmfDetector::new());
         let mut digits = Vec::new();
-        for (index, samples) in pcm.chunks_exact(160).enumerate() {
+        for (index, samples) in pcm.as_chunks::<160>().0.iter().enumerate() {
             let mut bytes = [0; 160];
             for (byte, sample) in bytes.iter_mut().zip(samples) {
                 *byte = encoder.encode(*sample);

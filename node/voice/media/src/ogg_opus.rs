@@ -166,7 +166,7 @@ impl OpusWriter {
         // Always keep some samples back, so that `finish` can write the final packet.
         let ready = pending.len().saturating_sub(1) / (2 * FRAME) * (2 * FRAME);
         let (ready, rest) = pending.split_at(ready);
-        for frame in ready.chunks_exact(2 * FRAME) {
+        for frame in ready.as_chunks::<{ 2 * FRAME }>().0 {
             self.add(frame, None)?;
         }
         self.pending = rest.to_vec();
@@ -181,7 +181,7 @@ impl OpusWriter {
         rest.resize((rest.len() + 2 * padding).next_multiple_of(2 * FRAME), 0);
         let end = self.pre_skip + self.samples;
         let (rest, last) = rest.split_at(rest.len() - 2 * FRAME);
-        for frame in rest.chunks_exact(2 * FRAME) {
+        for frame in rest.as_chunks::<{ 2 * FRAME }>().0 {
             self.add(frame, None)?;
         }
         self.add(last, Some(end))?;

@@ -185,7 +185,7 @@ mod tests {
         let (mut encoder, mut decoder) = (Encoder::new(), Decoder::new());
         let mut pcm = Vec::new();
         let sent = tone(8_000);
-        let frames: Vec<_> = sent.chunks_exact(160).collect();
+        let (frames, _) = sent.as_chunks::<160>();
         let packets: Vec<_> = frames.iter().map(|frame| encode_packet(&mut encoder, frame)).collect();
         for (n, packet) in packets.iter().enumerate() {
             if n == 30 {

@@ -114,7 +114,7 @@ impl RemoteReports {
         if bytes.len() < count * 24 {
             return false;
         }
-        for block in bytes.chunks_exact(24).take(count) {
+        for block in bytes.as_chunks::<24>().0.iter().take(count) {
             let fields = [0, 1, 2, 3, 4, 5].map(|n| word(block, n).unwrap_or_default());
             let [ssrc, lost, highest, jitter, lsr, dlsr] = fields;
             if ssrc != local_ssrc {
@@ -185,8 +185,8 @@ impl RemoteReports {
         }
         let length = words.len() * 4;
         let out = buffer.get_mut(..length)?;
-        for (slot, value) in out.chunks_exact_mut(4).zip(words) {
-            slot.copy_from_slice(&value.to_be_bytes());
+        for (slot, value) in out.as_chunks_mut::<4>().0.iter_mut().zip(words) {
+            *slot = value.to_be_bytes();
         }
         Some(length)
     }

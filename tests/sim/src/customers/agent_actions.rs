@@ -221,7 +221,7 @@ fn submit_wrap_up(world: &mut World, node: u64, state: &State, agent: &AgentRow)
             number: None,
             due: Some(soon(rng, now)),
             case: None,
-            agent: Some(agent.id.clone()).filter(|_| rng.chance_per_mille(300)),
+            agent: rng.chance_per_mille(300).then_some(agent.id.clone()),
             reason: String::new(),
             data: Default::default(),
         });
@@ -326,7 +326,7 @@ fn opt_out(world: &mut World) -> Option<CrmChange> {
     let customer = world.any_customer();
     let request = NewOptOut { number: site::number(customer), reason: "by letter".to_owned(), call: None };
     let change = CrmChange::Task(TaskChange::OptOut(vec![request]));
-    Some(change).filter(|_| world.oracle.may_opt_out(&world.plan))
+    world.oracle.may_opt_out(&world.plan).then_some(change)
 }
 
 /// Edits a customer's name and tier.

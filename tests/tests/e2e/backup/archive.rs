@@ -67,7 +67,7 @@ fn wait_archived(cluster: &Cluster, id: &str) -> String {
 fn assert_plays(api: &Api, id: &str) -> usize {
     let wav = api.download(&format!("/v1/recordings/{id}/sound")).expect("the audio");
     for (offset, hz) in [(0, 440), (2, 620)] {
-        let frames = wav[44..].chunks_exact(4);
+        let frames = wav[44..].as_chunks::<4>().0.iter();
         let channel: Vec<i16> = frames.map(|frame| i16::from_le_bytes([frame[offset], frame[offset + 1]])).collect();
         let (with_tone, audible) = (tone::tone_windows(&channel, 8_000, hz), tone::audible_windows(&channel, 8_000));
         assert!(with_tone * 2 > audible, "{hz} Hz in {with_tone} of {audible}");

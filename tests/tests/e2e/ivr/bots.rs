@@ -145,7 +145,9 @@ fn bot_hands_over_with_data_and_stream_pauses_with_recording() {
     let dir = fixture.cluster.site_dir();
     let chain = vec![CertificateDer::from_pem_file(dir.join("bot.pem")).expect("PEM")];
     let key = PrivateKeyDer::from_pem_file(dir.join("bot.key")).expect("PEM");
-    let tls = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).expect("a key pair");
+    let builder = ServerConfig::builder_with_provider(strowger_types::tls_provider!().into());
+    let builder = builder.with_safe_default_protocol_versions().expect("TLS versions");
+    let tls = builder.with_no_client_auth().with_single_cert(chain, key).expect("a key pair");
     let tls = ServerConnection::new(Arc::new(tls)).expect("valid");
     let call = fixture.call();
     let mut bot = Bot::accept(StreamOwned::new(tls, incoming(&fixture.server)));

@@ -81,7 +81,7 @@ fn respond(mut stream: &TcpStream) -> io::Result<()> {
     let mut body = vec![0; length.expect("a length")];
     reader.read_exact(&mut body)?;
     let wav = body.windows(4).position(|bytes| bytes == b"RIFF").expect("a WAV file");
-    let pcm: Vec<i16> = body[wav + 44..].chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let pcm: Vec<i16> = body[wav + 44..].as_chunks::<2>().0.iter().map(|pair| i16::from_le_bytes(*pair)).collect();
     let texts = [(440, "Cancel card 4111 1111 1111 1111"), (620, "我来办理退款"), (GREETING_HZ, "Where is it?")];
     let best_match = texts.into_iter().max_by_key(|(hz, _)| tone::tone_windows(&pcm, 8_000, *hz));
     write!(

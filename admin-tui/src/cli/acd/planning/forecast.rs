@@ -152,7 +152,7 @@ pub(in crate::cli) fn run(
             Some(_) => args.timezone.clone().unwrap_or(TimeZone::UTC),
             None => session()?.try_zone()?,
         };
-        Ok(jiff::Timestamp::now().to_zoned(zone).date())
+        Ok(jiff::Timestamp::now().to_zoned_datetime(zone).date())
     })?;
     let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
         let from = from.as_deref().map(parse_date).transpose()?;

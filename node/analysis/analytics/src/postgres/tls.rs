@@ -46,7 +46,7 @@ impl ServerCertVerifier for Verifier {
         let is_pinned = self.pinned.iter().any(|pinned| **pinned == **end_entity);
         if let Some(roots) = self.roots.as_ref().filter(|_| !is_pinned) {
             let certificate = ParsedCertificate::try_from(end_entity)?;
-            let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms.all;
+            let algorithms = strowger_types::tls_provider!().signature_verification_algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, algorithms).map_err(
                 |reason| {
                     let next = "put the server's certificate or its CA in `ca_file`";

@@ -19,7 +19,7 @@ pub mod visibility;
 use std::collections::BTreeMap;
 
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use serde::de::DeserializeOwned;
 pub use strowger_api::ops::{StatsGrouping, StatsInterval};
 use strowger_api::{CallStats, PauseTime, WaitBucket};
@@ -748,9 +748,9 @@ pub fn period_bounds(at: TimeMs, interval: StatsInterval, zone: &TimeZone) -> (T
     let start = interval_start(at);
     let local = || {
         let stamp = start.timestamp().unwrap_or(Timestamp::MAX);
-        stamp.to_zoned(zone.clone())
+        stamp.to_zoned_datetime(zone.clone())
     };
-    let ms = |zoned: &Zoned| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
+    let ms = |zoned: &ZonedDateTime| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
     let bounds = match interval {
         StatsInterval::QuarterHour | StatsInterval::Whole => None,
         // Subtract the minutes, so that the hour repeated at the end of DST counts as two intervals.
@@ -762,7 +762,7 @@ pub fn period_bounds(at: TimeMs, interval: StatsInterval, zone: &TimeZone) -> (T
         StatsInterval::Day => {
             let start = local().start_of_day().ok();
             // Add a calendar day and truncate, since DST changes the length of a day.
-            let next = |start: &Zoned| {
+            let next = |start: &ZonedDateTime| {
                 let day = start.checked_add(jiff::Span::new().days(1)).ok()?;
                 day.start_of_day().ok()
             };
@@ -770,7 +770,7 @@ pub fn period_bounds(at: TimeMs, interval: StatsInterval, zone: &TimeZone) -> (T
         }
         StatsInterval::Month => {
             let first = local().first_of_month().and_then(|day| day.start_of_day());
-            let next = |first: &Zoned| {
+            let next = |first: &ZonedDateTime| {
                 let month = first.checked_add(jiff::Span::new().months(1)).ok()?;
                 month.start_of_day().ok()
             };
@@ -788,7 +788,7 @@ pub fn day_start(at: TimeMs, zone: &TimeZone) -> TimeMs {
 /// Formats a time in `zone` with a `strftime` pattern such as `%Y-%m-%d`.
 pub fn format_time(at: TimeMs, zone: &TimeZone, pattern: &str) -> String {
     let stamp = at.timestamp().unwrap_or(Timestamp::MAX);
-    stamp.to_zoned(zone.clone()).strftime(pattern).to_string()
+    stamp.to_zoned_datetime(zone.clone()).strftime(pattern).to_string()
 }
 
 /// Describes the service level formula for this target.
@@ -809,7 +809,7 @@ pub fn parse_relative_time(text: &str, now: TimeMs, zone: &TimeZone) -> Option<T
 pub fn parse_time(text: &str, zone: &TimeZone) -> Option<TimeMs> {
     let stamp = text.parse::<Timestamp>().ok().or_else(|| {
         let local = text.parse::<jiff::civil::DateTime>().ok()?;
-        Some(local.to_zoned(zone.clone()).ok()?.timestamp())
+        Some(local.to_zoned_datetime(zone.clone()).ok()?.timestamp())
     })?;
     u64::try_from(stamp.as_millisecond()).ok().map(TimeMs)
 }

@@ -8,10 +8,10 @@ pub use strowger_planning::period::FORMS;
 /// The start and the exclusive end of a period in one of the [`FORMS`].
 pub fn parse(text: &str, now: TimeMs, zone: &TimeZone) -> Option<(TimeMs, TimeMs)> {
     let now = now.timestamp()?;
-    let today = now.to_zoned(zone.clone()).date();
+    let today = now.to_zoned_datetime(zone.clone()).date();
     let (first, end) = strowger_planning::period::parse(text, today)?;
     let start = |day: Date| {
-        let ms = day.to_zoned(zone.clone()).ok()?.timestamp().as_millisecond();
+        let ms = day.to_zoned_datetime(zone.clone()).ok()?.timestamp().as_millisecond();
         u64::try_from(ms).ok().map(TimeMs)
     };
     Some((start(first)?, start(end)?))

@@ -8,8 +8,8 @@ use crate::channels::connector::Session;
 
 /// The `To` and `Cc` of an inbound e-mail.
 pub(super) fn envelope(header: &mail_parser::Message<'_>) -> Box<MailEnvelope> {
-    let addresses = |field: Option<&mail_parser::Address<'_>>, limit: usize| -> Vec<String> {
-        let mailboxes = field.into_iter().flat_map(|field| field.iter());
+    let addresses = |field: Option<mail_parser::AddressList<'_>>, limit: usize| -> Vec<String> {
+        let mailboxes = field.into_iter().flat_map(|field| field.mailboxes());
         let all = mailboxes.filter_map(|mailbox| mailbox.address()).map(str::to_lowercase);
         all.filter(|address| address.len() <= LABEL_BYTES && is_address(address)).take(limit).collect()
     };

@@ -1,6 +1,8 @@
 //! Detects machine-generated mail: auto-replies (RFC 3834), bulk mail and bounces (RFC 3464).
 
-use mail_parser::{Message, MimeHeaders};
+use mail_parser::Message;
+
+use super::mime::raw_text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -13,10 +15,8 @@ pub(super) enum Origin {
 
 impl Origin {
     pub fn classify(header: &Message<'_>, address: &str) -> Self {
-        let value = |name: &str| {
-            let found = header.headers_raw().find(|(field, _)| field.eq_ignore_ascii_case(name));
-            found.map(|(_, value)| value.trim().to_ascii_lowercase())
-        };
+        let value =
+            |name: &str| header.headers().all(name).next().map(|field| raw_text(field).trim().to_ascii_lowercase());
         let starts_with_any = |name: &str, prefixes: &[&str]| {
             value(name).is_some_and(|value| prefixes.iter().any(|prefix| value.starts_with(prefix)))
         };

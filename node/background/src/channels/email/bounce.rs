@@ -1,6 +1,5 @@
 //! Bounces (RFC 3464): finds the bounced message, even if its Message-ID was rewritten, and marks it as failed.
 
-use mail_parser::MimeHeaders;
 use strowger_model::conversation::{
     ConversationChange, FailedRecipient, Message, MessageId, MessageStatus, SendResult, participants, read,
 };
@@ -50,14 +49,12 @@ impl DsnReport {
         field(&status, "Action")?;
         let (mut ids, mut returned_text) = (Vec::new(), String::new());
         if let Some((original, body)) = parts.next().and_then(|file| mime::split(&file.bytes).ok()) {
-            ids.extend(ID_HEADERS.iter().filter_map(|name| {
-                let mut fields = original.headers_raw();
-                Some(unbracket(fields.find(|(field, _)| field.eq_ignore_ascii_case(name))?.1))
-            }));
+            let fields = ID_HEADERS.iter().filter_map(|name| original.headers().all(*name).next());
+            ids.extend(fields.map(mime::raw_text).map(unbracket));
             // Servers may truncate the returned message.
             returned_text = mime::decode(&original, body).body.text;
         }
-        ids.extend(header.in_reply_to().as_text().map(unbracket));
+        ids.extend(header.in_reply_to().and_then(|list| list.last()).map(unbracket));
         let bounces = status.split("\n\n").filter_map(Bounce::parse).take(MAIL_RECIPIENTS).collect();
         Some(Self { ids, returned_text, bounces })
     }

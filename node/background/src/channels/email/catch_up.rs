@@ -349,7 +349,7 @@ fn position(cursor: &Cursor, uid: u32) -> Position {
 
 fn start_date(session: &Session) -> Option<TimeMs> {
     let date: Date = session.spec.email.start_date.as_ref()?.parse().ok()?;
-    let midnight = date.to_zoned(session.context.zone()).ok()?.timestamp();
+    let midnight = date.to_zoned_datetime(session.context.zone()).ok()?.timestamp();
     Some(TimeMs(u64::try_from(midnight.as_millisecond()).unwrap_or(0)))
 }
 

@@ -79,7 +79,7 @@ fn quoted_text(session: &Session, row: &ConversationRow, envelope: &MailEnvelope
         (address, name) => format!("{name} <{address}>"),
     };
     let zone = TimeZone::get(&session.site.timezone).unwrap_or(TimeZone::UTC);
-    let at = parent.at.timestamp()?.to_zoned(zone);
+    let at = parent.at.timestamp()?.to_zoned_datetime(zone);
     let date = at.strftime("%Y-%m-%d %H:%M %:z");
     // Strip reference tokens, or the reply could be threaded into another conversation.
     let lines = parent.content.text.lines().filter(|line| !line.trim_start_matches(['>', ' ']).starts_with("[ref:"));

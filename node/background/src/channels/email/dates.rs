@@ -1,7 +1,7 @@
 //! The age of existing mail. A migration between servers may reset `INTERNALDATE`, and `Date` comes from the
 //! sender's clock.
 
-use mail_parser::{DateTime, Received};
+use mail_parser::DateTime;
 use strowger_model::time::TimeMs;
 
 use super::import::Download;
@@ -52,8 +52,8 @@ impl MailDates {
             let seconds = u64::try_from(date.is_valid().then(|| date.to_timestamp())?).ok()?;
             (seconds >= EARLIEST_DATE_S).then_some(arrived.min(TimeMs(seconds * 1_000)))
         };
-        let received = header.received_all().find_map(Received::date).and_then(plausible);
-        let sent = header.date().copied().and_then(plausible);
+        let received = header.all_received().find_map(|received| received.date()).and_then(plausible);
+        let sent = header.date().and_then(plausible);
         Ok(Self { arrived, received, sent })
     }
 }

@@ -3,8 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use mail_parser::decoders::base64::base64_decode;
-use mail_parser::decoders::charsets::map::charset_decoder;
+use mail_parser::{Charset, Encoding};
 
 /// Sample size for charset detection.
 const SAMPLE_BYTES: usize = 64 << 10;
@@ -13,14 +12,23 @@ pub(super) fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     bytes.split_inclusive(|byte| *byte == b'\n')
 }
 
+/// Decodes base64 with any whitespace and padding; `None` if it has other characters.
+pub(super) fn base64_decode(encoded: &[u8]) -> Option<Vec<u8>> {
+    let is_valid = encoded.iter().all(|byte| is_base64(byte) || byte.is_ascii_whitespace());
+    is_valid.then(|| Encoding::Base64.decode(encoded).into_owned())
+}
+
+fn is_base64(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'=')
+}
+
 /// Decodes the leading lines of base64, and returns the rest, such as a footer that a gateway has appended.
 pub(super) fn base64_prefix(encoded: &[u8]) -> (Vec<u8>, &[u8]) {
-    let is_data = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'=');
     let (mut length, mut width, mut may_end, mut after_blank) = (0, 0, false, false);
     for line in lines(encoded) {
         let text = line.trim_ascii();
         // Prose without punctuation is valid base64, so spaces are tolerated only within the data.
-        let is_valid = text.iter().all(|byte| is_data(byte) || !may_end && byte.is_ascii_whitespace());
+        let is_valid = text.iter().all(|byte| is_base64(byte) || !may_end && byte.is_ascii_whitespace());
         if !is_valid || after_blank && !text.len().is_multiple_of(4) {
             break;
         }
@@ -119,9 +127,10 @@ pub(super) fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
 /// it is often declared for non-ASCII text.
 pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
     let charset = charset.unwrap_or_default().to_ascii_lowercase();
-    let declared = charset_decoder(charset.as_bytes()).filter(|_| charset != "us-ascii");
-    let text = if let Some(decode) = declared {
-        decode(bytes)
+    let declared =
+        Charset::from_label(charset.as_bytes()).filter(|known| *known != Charset::Utf8 && charset != "us-ascii");
+    let text = if let Some(declared) = declared {
+        declared.decode(bytes).into_owned()
     } else if is_iso_2022_jp(bytes) {
         encoding_rs::ISO_2022_JP.decode(bytes).0.into_owned()
     } else if charset == "utf-8" || std::str::from_utf8(bytes).is_ok() {

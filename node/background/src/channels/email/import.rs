@@ -158,7 +158,7 @@ fn classify(session: &Session, email: &mut Email, verdict: Verdict, position: &P
 }
 
 fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
-    let at = at.timestamp()?.to_zoned(session.context.zone());
+    let at = at.timestamp()?.to_zoned_datetime(session.context.zone());
     let date = at.strftime("%Y-%m-%d %H:%M");
     Some(format!("This e-mail arrived on {date}, before the mailbox was connected."))
 }

@@ -1,15 +1,14 @@
 //! Splits a MIME body into text, HTML and attachments, with bounded work (RFC 2045, RFC 2046).
 //!
-//! The library parses headers and charsets only. Its message tree nests without limit, which can overflow the stack,
-//! and it transcodes text attachments, which must stay byte-identical.
+//! The library parses headers and charsets only. The parts are split here, so that each header is repaired before it is
+//! parsed, and each omission gets a notice.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use mail_parser::decoders::base64::base64_decode;
-use mail_parser::{Address, Message, MessageParser, MessagePart, MimeHeaders};
+use mail_parser::{AddressList, Header, Message, MessageParser};
 
-use super::encoding::{base64_prefix, decode_text, lines, quoted_printable, repair_header};
+use super::encoding::{base64_decode, base64_prefix, decode_text, lines, quoted_printable, repair_header};
 use super::{html, tnef};
 use crate::channels::attachment::File;
 use crate::channels::limits;
@@ -104,8 +103,18 @@ pub(super) fn split(raw: &[u8]) -> Result<(Message<'static>, &[u8]), String> {
     let (header, body) = raw.split_at(length);
     let text = repair_header(&decode_text(header, None)) + "\r\n\r\n";
     let parsed = MessageParser::default().parse_headers(text.as_bytes()).map(Message::into_owned);
-    let empty = || Message { parts: vec![MessagePart::default()], ..Message::default() };
-    Ok((parsed.unwrap_or_else(empty), body))
+    Ok((parsed.unwrap_or_default(), body))
+}
+
+/// The undecoded value of a header field.
+pub(super) fn raw_text<'m>(field: Header<'m>) -> &'m str {
+    // `split` has converted the header to UTF-8.
+    str::from_utf8(field.raw_value()).unwrap_or_default()
+}
+
+/// The undecoded value of the last field with this name.
+pub(super) fn raw_field<'m>(header: &'m Message<'_>, name: &str) -> Option<&'m str> {
+    header.headers().get(name).map(raw_text)
 }
 
 /// The content and attachments of a message.
@@ -174,7 +183,7 @@ impl Walk {
     }
 
     fn leaf(&mut self, header: &Message<'_>, media_type: &str, body: &[u8], depth: usize) -> Node {
-        let encoding = header.content_transfer_encoding().unwrap_or_default();
+        let encoding = header.root_part().content_transfer_encoding().unwrap_or_default();
         let (bytes, rest) = match encoding.trim().to_ascii_lowercase().as_str() {
             "base64" => base64_prefix(body),
             "quoted-printable" => (quoted_printable(body), b"".as_slice()),
@@ -209,7 +218,7 @@ impl Walk {
             } else {
                 self.files.push((Rank::Attachment, file));
             }
-            self.images.extend(header.content_id().map(|id| (id.to_ascii_lowercase(), name)));
+            self.images.extend(header.root_part().content_id().map(|id| (id.to_ascii_lowercase(), name)));
         }
         Node::Empty
     }
@@ -338,8 +347,8 @@ fn markup_bytes(source: &str) -> usize {
 }
 
 fn forward_heading(header: &Message<'_>) -> String {
-    let mailboxes = |field: Option<&Address<'_>>| {
-        let all = field.into_iter().flat_map(|field| field.iter());
+    let mailboxes = |field: Option<AddressList<'_>>| {
+        let all = field.into_iter().flat_map(|field| field.mailboxes());
         let all = all.map(|addr| {
             let address = addr.address().unwrap_or_default();
             addr.name().map_or_else(|| address.to_owned(), |name| format!("{name} <{address}>"))
@@ -349,7 +358,7 @@ fn forward_heading(header: &Message<'_>) -> String {
     let mut heading = format!("\n{FORWARDED}\n");
     for (name, value) in [
         ("From", mailboxes(header.from())),
-        ("Date", header.header_raw("Date").unwrap_or_default().to_owned()),
+        ("Date", raw_field(header, "Date").unwrap_or_default().to_owned()),
         ("Subject", header.subject().unwrap_or_default().to_owned()),
         ("To", mailboxes(header.to())),
         ("Cc", mailboxes(header.cc())),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mail_parser::{Address, Message};
+use mail_parser::{AddressList, Message};
 use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent};
 use strowger_model::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
 use strowger_platform::mail_server::is_address;
@@ -10,7 +10,7 @@ use strowger_service::conversation::preview::sniffed_type;
 
 use super::auto_generated::Origin;
 use super::bounce::DsnReport;
-use super::mime::{self, label};
+use super::mime::{self, label, raw_field};
 use crate::channels::attachment::File;
 use crate::channels::limits;
 
@@ -45,14 +45,14 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
         .map(|_| ConversationParty { address: "mailer-daemon".to_owned(), ..ConversationParty::default() });
     let from = match party(&header).or(daemon) {
         Some(from) => from,
-        None if header.subject().is_none() && header.header_raw("From").is_none() => {
+        None if header.subject().is_none() && raw_field(&header, "From").is_none() => {
             return Err("no valid sender address".to_owned());
         }
         None => {
             decoded.notices.push("This e-mail has no valid sender address to reply to.".to_owned());
             ConversationParty {
                 address: UNKNOWN_SENDER.to_owned(),
-                name: label(header.header_raw("From").unwrap_or_default()),
+                name: label(raw_field(&header, "From").unwrap_or_default()),
                 ..ConversationParty::default()
             }
         }
@@ -63,7 +63,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     content.envelope = super::address::envelope(&header);
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
     let dedup = header.message_id().map(|id| {
-        let fields = [id, header.header_raw("Date").unwrap_or_default(), header.subject().unwrap_or_default()];
+        let fields = [id, raw_field(&header, "Date").unwrap_or_default(), header.subject().unwrap_or_default()];
         blake3::Hasher::new().update(fields.join("\n").as_bytes()).update(encoded).finalize().to_string()
     });
     let subject = label(header.subject().unwrap_or_default());
@@ -124,8 +124,8 @@ fn party(header: &Message<'_>) -> Option<ConversationParty> {
     }
 }
 
-fn mailbox(field: Option<&Address<'_>>) -> Option<ConversationParty> {
-    field?.iter().find_map(|mailbox| {
+fn mailbox(field: Option<AddressList<'_>>) -> Option<ConversationParty> {
+    field?.mailboxes().find_map(|mailbox| {
         let address = mailbox.address().filter(|address| is_address(address))?.to_lowercase();
         Some(ConversationParty {
             address,
@@ -137,8 +137,8 @@ fn mailbox(field: Option<&Address<'_>>) -> Option<ConversationParty> {
 
 /// The message's own id, then its ancestors from parent to root.
 fn thread_keys(header: &Message<'_>) -> Vec<String> {
-    let lists = [header.in_reply_to(), header.references()].map(|field| field.as_text_list().unwrap_or_default());
-    let ancestors = lists.into_iter().flat_map(|list| list.iter().rev()).map(|id| &**id);
+    let ancestors =
+        [header.in_reply_to(), header.references()].into_iter().flatten().flat_map(|list| list.iter().rev());
     let mut keys: Vec<String> = Vec::new();
     for id in header.message_id().into_iter().chain(ancestors) {
         let is_valid = (1..=MESSAGE_ID_BYTES).contains(&id.len())
@@ -154,8 +154,8 @@ fn thread_keys(header: &Message<'_>) -> Vec<String> {
 
 /// The fields that agents see. `thread` is the `References` value of a reply.
 fn metadata(header: &Message<'_>, thread: &[String]) -> BTreeMap<String, String> {
-    let addresses = |field: Option<&Address<'_>>| {
-        let all = field.into_iter().flat_map(|field| field.iter()).filter_map(|mailbox| mailbox.address());
+    let addresses = |field: Option<AddressList<'_>>| {
+        let all = field.into_iter().flat_map(|field| field.mailboxes()).filter_map(|mailbox| mailbox.address());
         label(&all.collect::<Vec<_>>().join(", "))
     };
     let chain = thread.iter().take(limits::REFERENCES as usize).rev().map(|id| format!("<{id}>"));
@@ -164,7 +164,7 @@ fn metadata(header: &Message<'_>, thread: &[String]) -> BTreeMap<String, String>
         ("to", addresses(header.to())),
         ("cc", addresses(header.cc())),
         ("subject", label(header.subject().unwrap_or_default())),
-        ("date", label(header.header_raw("Date").unwrap_or_default())),
+        ("date", label(raw_field(header, "Date").unwrap_or_default())),
         ("thread", chain.collect::<Vec<_>>().join(" ")),
     ];
     fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()

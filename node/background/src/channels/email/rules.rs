@@ -1,7 +1,6 @@
 //! The routing rules of a mailbox, and the verdict of the mail server's spam filter.
 
-use mail_parser::Message;
-use mail_parser::parsers::MessageStream;
+use mail_parser::{HeaderForm, Message};
 use strowger_model::ids::QueueName;
 use strowger_model::site::EmailRule;
 
@@ -21,10 +20,11 @@ pub(super) struct Verdict {
 
 pub(super) fn evaluate(rules: &[EmailRule], header: &Message<'_>) -> Verdict {
     let fields: Vec<(String, String)> = header
-        .headers_raw()
-        .map(|(name, raw)| {
-            let value = MessageStream::new(raw.as_bytes()).parse_unstructured();
-            (name.to_ascii_lowercase(), value.as_text().unwrap_or_default().to_lowercase())
+        .headers()
+        .iter()
+        .map(|field| {
+            let parsed = field.parse_as(HeaderForm::Text);
+            (field.raw_name().to_ascii_lowercase(), parsed.value().as_text().unwrap_or_default().to_lowercase())
         })
         .collect();
     let has =
@@ -53,12 +53,10 @@ fn matches_any<T>(patterns: &[T], matches: impl Fn(&T) -> bool) -> bool {
 
 fn addresses(header: &Message<'_>, names: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
-    for (name, raw) in header.headers_raw() {
-        if names.iter().any(|candidate| name.eq_ignore_ascii_case(candidate)) {
-            let value = MessageStream::new(raw.as_bytes()).parse_address();
-            let mailboxes = value.as_address().into_iter().flat_map(|list| list.iter());
-            found.extend(mailboxes.filter_map(|addr| addr.address()).map(str::to_lowercase));
-        }
+    for field in names.iter().flat_map(|name| header.headers().all(*name)) {
+        let parsed = field.parse_as(HeaderForm::Addresses);
+        let mailboxes = parsed.value().as_address().into_iter().flat_map(|list| list.mailboxes());
+        found.extend(mailboxes.filter_map(|addr| addr.address()).map(str::to_lowercase));
     }
     found
 }

@@ -66,6 +66,7 @@ pub(super) fn read_proxy(section: &mut Section<'_, '_>, dir: &Path) -> Result<Op
         (Some(user), Some(file)) => Proxy::builder(server.protocol())
             .host(server.host())
             .port(server.port())
+            .force_tunnel(server.force_tunnel())
             .username(&user.value)
             .password(&read_content(&file, dir)?)
             .build()

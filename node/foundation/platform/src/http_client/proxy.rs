@@ -62,7 +62,12 @@ pub(crate) fn parse(url: &str) -> Option<Proxy> {
     let proxy = Proxy::new(url).ok()?;
     // ureq would replace an invalid port with the default.
     url::Url::parse(&proxy.uri().to_string()).ok()?;
-    matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https).then_some(proxy)
+    // Tunnel plain HTTP too, so that a proxy's refusal is not mistaken for the server's response.
+    let mut tunnel = Proxy::builder(proxy.protocol()).host(proxy.host()).port(proxy.port()).force_tunnel(true);
+    if let Some(username) = proxy.username() {
+        tunnel = tunnel.username(username).password(proxy.password().unwrap_or_default());
+    }
+    tunnel.build().ok().filter(|_| matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https))
 }
 
 impl ProxySettings {

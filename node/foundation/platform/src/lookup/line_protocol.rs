@@ -223,7 +223,7 @@ fn tls_connector(
     for authority in authorities {
         roots.add(authority.clone().into_owned())?;
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(strowger_types::tls_provider!());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)

@@ -137,7 +137,7 @@ fn acceptor(
     certificate: Arc<Certificate>,
     client_cas: &[CertificateDer<'static>],
 ) -> Result<TlsAcceptor, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(strowger_types::tls_provider!());
     let mut roots = rustls::RootCertStore::empty();
     client_cas.iter().try_for_each(|ca| roots.add(ca.clone()))?;
     let verifier = if roots.is_empty() {

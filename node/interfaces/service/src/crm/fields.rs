@@ -67,7 +67,7 @@ pub fn normalise_value(site: &Site, field_type: &FieldType, text: &str) -> Resul
         }),
         FieldType::Link(_) => {
             let fits = text.len() <= strowger_model::limits::CUSTOMER_ID_BYTES;
-            Some(text.to_owned()).filter(|_| fits && !text.contains(char::is_control))
+            (fits && !text.contains(char::is_control)).then_some(text.to_owned())
         }
     };
     let normalised = normalised.filter(|normalised| field_type.parse(normalised).is_some());

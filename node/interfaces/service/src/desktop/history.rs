@@ -72,7 +72,7 @@ impl Viewer<'_> {
         let connected =
             received.iter().filter_map(|leg| Some(leg.ended_at.unwrap_or(cdr.ended_at).since(leg.answered_at?)));
         let connected = connected.reduce(u64::saturating_add);
-        let caller = Some(&cdr.from).filter(|_| !cdr.is_withheld);
+        let caller = (!cdr.is_withheld).then_some(&cdr.from);
         let is_internal_caller = self.site.extensions.contains_key(&Extension::from(cdr.from.as_str()));
         // An agent who takes over an outbound call talks to the callee, not to the colleague who dialled.
         let is_outbound = cdr.task.is_some()

@@ -205,7 +205,7 @@ fn of_password(
         match state.credentials.secrets.get(name).and_then(Option::as_ref) {
             Some(other) if other == original || Some(other) == current => {}
             // On a timeline that branched off earlier, the other password may be the older one, so neither is kept.
-            Some(other) => current = Some(other).filter(|_| state.descends_from_restored),
+            Some(other) => current = state.descends_from_restored.then_some(other),
             None if state.credentials.has_removed(name) => current = None,
             None => {}
         }

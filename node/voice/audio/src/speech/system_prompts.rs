@@ -115,7 +115,7 @@ fn localize<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str>
     }
     let timestamp: Option<Timestamp> = value.trim().parse().ok();
     match timestamp.zip(TimeZone::get(timezone).ok()) {
-        Some((timestamp, zone)) => timestamp.to_zoned(zone).datetime().to_string().into(),
+        Some((timestamp, zone)) => timestamp.to_zoned_datetime(zone).datetime().to_string().into(),
         None => value.into(),
     }
 }

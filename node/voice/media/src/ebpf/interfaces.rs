@@ -13,7 +13,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::if_nametoindex;
 use rtnetlink::packet_core::{
-    NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload,
+    Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload,
 };
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType};
 use rtnetlink::packet_route::tc::{
@@ -21,7 +21,6 @@ use rtnetlink::packet_route::tc::{
 };
 use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
 use rtnetlink::sys::Socket;
-use rtnetlink::sys::protocols::NETLINK_ROUTE;
 
 use super::RtpEndpoints;
 use crate::limits;
@@ -52,7 +51,7 @@ impl Interfaces {
         let reserved = (1..=limits::KERNEL_RELAYS_MAX).find_map(reserve);
         let (handle, _reservation) =
             reserved.ok_or_else(|| io::Error::other("too many nodes on this host use the kernel relay"))?;
-        Ok(Self { socket: Socket::new(NETLINK_ROUTE)?, program, handle, _reservation, attached: BTreeSet::new() })
+        Ok(Self { socket: Socket::new(libc::NETLINK_ROUTE)?, program, handle, _reservation, attached: BTreeSet::new() })
     }
 
     /// The egress interface from a leg's socket to its far end.
@@ -91,9 +90,9 @@ impl Interfaces {
     pub(super) fn add_qdisc(&self, interface: u32) -> io::Result<()> {
         let mut qdisc = TcMessage::with_index(interface as i32);
         qdisc.header.parent = TcHandle::CLSACT;
-        qdisc.header.handle = TcHandle { minor: 0, ..TcHandle::CLSACT };
+        qdisc.header.handle = TcHandle::new(TcHandle::CLSACT.major, 0);
         qdisc.attributes = vec![TcAttribute::Kind("clsact".to_owned())];
-        let qdisc = RouteNetlinkMessage::NewQueueDiscipline(qdisc);
+        let qdisc = RouteNetlinkMessage::NewQdisc(qdisc);
         match self.request(qdisc, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
             _ => Ok(()),
@@ -114,7 +113,7 @@ impl Interfaces {
         let mut filter = self.filter(interface);
         let options = TcAttribute::Options(options.map(TcOption::Bpf).into());
         filter.attributes.push(options);
-        let filter = RouteNetlinkMessage::NewTrafficFilter(filter);
+        let filter = RouteNetlinkMessage::NewFilter(filter);
         self.request(filter, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE)?;
         self.attached.insert(interface);
         Ok(())
@@ -122,7 +121,7 @@ impl Interfaces {
 
     pub(super) fn detach_all(&mut self) {
         for interface in std::mem::take(&mut self.attached) {
-            let filter = RouteNetlinkMessage::DelTrafficFilter(self.filter(interface));
+            let filter = RouteNetlinkMessage::DelFilter(self.filter(interface));
             // The interface may be gone, and the filter with it.
             let _ = self.request(filter, NLM_F_ACK);
         }
@@ -130,7 +129,7 @@ impl Interfaces {
 
     fn filter(&self, interface: u32) -> TcMessage {
         let mut filter = TcMessage::with_index(interface as i32);
-        filter.header.parent = TcHandle { minor: TcHandle::MIN_INGRESS, ..TcHandle::CLSACT };
+        filter.header.parent = TcHandle::new(TcHandle::CLSACT.major, TcHandle::MIN_INGRESS);
         filter.header.handle = u32::from(self.handle).into();
         filter.header.info = PRIORITY << 16 | u32::from((libc::ETH_P_IP as u16).to_be());
         filter.attributes = vec![TcAttribute::Kind(TcFilterBpf::KIND.to_owned())];
@@ -141,17 +140,16 @@ impl Interfaces {
     fn request(&self, request: RouteNetlinkMessage, flags: u16) -> io::Result<Option<RouteNetlinkMessage>> {
         let mut request = NetlinkMessage::from(request);
         request.header.flags = NLM_F_REQUEST | flags;
-        request.finalize();
-        let mut bytes = vec![0; request.buffer_len()];
-        request.serialize(&mut bytes);
+        let mut bytes = Vec::new();
+        request.emit(&mut bytes).map_err(io::Error::other)?;
         self.socket.send(&bytes, 0)?;
         // The kernel replies synchronously during the send.
-        let mut bytes = Vec::with_capacity(REPLY_BYTES);
-        self.socket.recv(&mut bytes, libc::MSG_DONTWAIT)?;
-        let reply = NetlinkMessage::deserialize(&bytes).map_err(io::Error::other)?;
+        let mut bytes = [0; REPLY_BYTES];
+        let length = self.socket.recv(&mut bytes, libc::MSG_DONTWAIT)?;
+        let reply = NetlinkMessage::deserialize(&bytes[..length]).map_err(io::Error::other)?;
         match reply.payload {
             NetlinkPayload::InnerMessage(message) => Ok(Some(message)),
-            NetlinkPayload::Error(error) if error.code.is_some() => Err(error.to_io()),
+            NetlinkPayload::Error(error) if !error.is_ack() => Err(error.to_io()),
             _ => Ok(None),
         }
     }

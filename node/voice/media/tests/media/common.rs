@@ -164,7 +164,7 @@ pub fn send_tones(phones: &mut [Phone], frames: u32) {
 /// no effect.
 pub fn power_ratio(pcm: &[i16], hz: u16) -> f64 {
     let (mut tone_power, mut total) = (0.0, 0.0);
-    for frame in pcm.chunks_exact(160) {
+    for frame in pcm.as_chunks::<160>().0 {
         let (mut re, mut im) = (0.0, 0.0);
         for (n, sample) in (0u16..).zip(frame) {
             let phase = TAU * f64::from(hz) * f64::from(n) / 8_000.0;

@@ -24,8 +24,8 @@ fn opus_packets(hz: f64) -> Vec<Vec<u8>> {
     encoder.set_packet_loss_perc(10).expect("supported");
     let sample = |n: usize| (TAU * hz * n as f64 / 48_000.0).sin() * 8_000.0;
     let pcm: Vec<i16> = (0..PACKETS * SAMPLES).map(|n| sample(n) as i16).collect();
-    let frames = pcm.chunks_exact(SAMPLES);
-    let encode = |frame| encoder.encode_vec(frame, 1_275).expect("encodes");
+    let frames = pcm.as_chunks::<SAMPLES>().0.iter();
+    let encode = |frame: &[i16; SAMPLES]| encoder.encode_vec(frame, 1_275).expect("encodes");
     frames.map(encode).collect()
 }
 
@@ -33,8 +33,8 @@ fn opus_packets(hz: f64) -> Vec<Vec<u8>> {
 fn alaw_packets(hz: f64) -> Vec<Vec<u8>> {
     let sample = |n: usize| (TAU * hz * n as f64 / 8_000.0).sin() * 8_000.0;
     let clip = Clip::from_pcm((0..PACKETS * 160).map(|n| sample(n) as i16).collect());
-    let packets = clip.encoded(Law::A).chunks_exact(160);
-    packets.map(<[u8]>::to_vec).collect()
+    let packets = clip.encoded(Law::A).as_chunks::<160>().0.iter();
+    packets.map(Vec::from).collect()
 }
 
 /// Sends the next Opus packet.

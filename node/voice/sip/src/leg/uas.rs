@@ -177,7 +177,7 @@ impl LegMachine {
         self.disarm(LegTimer::RetransmitReliable);
         self.disarm(LegTimer::PrackTimeout);
         let is_sdp_sent = self.reliable.as_ref().is_some_and(ReliableProvisionals::is_sdp_sent);
-        self.send_ok(core, Some(sdp).filter(|_| !is_sdp_sent));
+        self.send_ok(core, (!is_sdp_sent).then_some(sdp));
         Ok(())
     }
 

@@ -40,7 +40,7 @@ fn acceptor_with(certificate: LocalCertResolver, verifier: Option<Arc<dyn Client
 }
 
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(strowger_types::tls_provider!())
 }
 
 /// Accepts an inbound TLS connection. If clients are `expected` at that address, a client certificate is requested. It

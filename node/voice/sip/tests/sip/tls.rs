@@ -44,7 +44,7 @@ fn certificate() -> (CertificateDer<'static>, Arc<CertifiedKey>) {
     let generated = rcgen::generate_simple_self_signed([NAME.to_owned()]).unwrap();
     let der = generated.cert.der().clone();
     let key = PrivatePkcs8KeyDer::from(generated.signing_key.serialize_der());
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = strowger_types::tls_provider!();
     let key = CertifiedKey::from_der(vec![der.clone()], PrivateKeyDer::from(key), &provider);
     (der, Arc::new(key.unwrap()))
 }
@@ -166,7 +166,7 @@ async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
 }
 
 async fn connect(to: SocketAddr, trusted: &CertificateDer<'static>) -> std::io::Result<TlsStream<TcpStream>> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(strowger_types::tls_provider!());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

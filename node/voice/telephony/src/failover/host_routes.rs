@@ -17,7 +17,7 @@ use futures_util::TryStreamExt;
 use ipnet::IpNet;
 use rtnetlink::Handle;
 use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteType};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHopAttribute, RouteType};
 use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
 use strowger_platform::operator_error::code;
 use tokio::sync::Mutex;
@@ -181,7 +181,7 @@ async fn install(netlink: &Handle, address: IpAddr, entry: &mut HeldRoute) {
     } else if let Some(metric) = entry.metric {
         let mut route = host_route(address);
         route.attributes.extend([RouteAttribute::PrefSource(address.into()), RouteAttribute::Priority(metric)]);
-        if let Err(reason) = netlink.route().add(route).replace().execute().await {
+        if let Err(reason) = netlink.route().replace(route).execute().await {
             warn!(code = code::BIND, %address, %reason, "cannot add the service address's host route");
         }
     }
@@ -227,9 +227,7 @@ fn host_route(address: IpAddr) -> RouteMessage {
 async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink::Error> {
     let mut learned = Vec::new();
     for family in [AddressFamily::Inet, AddressFamily::Inet6] {
-        let mut query = RouteMessage::default();
-        query.header.address_family = family;
-        let mut routes = netlink.route().get(query).execute();
+        let mut routes = netlink.route().dump().match_family(family).execute();
         while let Some(route) = routes.try_next().await? {
             if route.attributes.contains(&RouteAttribute::Table(TABLE_LEARNED)) {
                 learned.push(route);
@@ -249,21 +247,25 @@ fn supersedes(route: &RouteMessage, address: IpAddr, local_metric: u32) -> bool 
 /// network may see a newer holder that those peers cannot reach. If the address has no `bgp_peers` entry or the route
 /// has no gateway, the route always counts.
 fn is_from_own_router(route: &RouteMessage, address: IpAddr, bgp_peers: &[(IpNet, IpAddr)]) -> bool {
-    let mut gateways: Vec<&RouteAttribute> = route.attributes.iter().collect();
+    let mut gateways: Vec<&RouteAddress> = Vec::new();
     for attribute in &route.attributes {
-        if let RouteAttribute::MultiPath(hops) = attribute {
-            gateways.extend(hops.iter().flat_map(|hop| &hop.attributes));
+        match attribute {
+            RouteAttribute::Gateway(gateway) => gateways.push(gateway),
+            RouteAttribute::MultiPath(hops) => {
+                gateways.extend(hops.iter().flat_map(|hop| &hop.attributes).filter_map(|attribute| match attribute {
+                    RouteNextHopAttribute::Gateway(gateway) => Some(gateway),
+                    _ => None,
+                }));
+            }
+            _ => {}
         }
     }
-    gateways.retain(|attribute| matches!(attribute, RouteAttribute::Gateway(_)));
-    let own_routers: Vec<RouteAttribute> = bgp_peers
+    let own_routers: Vec<RouteAddress> = bgp_peers
         .iter()
         .filter(|(network, _)| network.contains(&address))
-        .map(|(_, router)| RouteAttribute::Gateway((*router).into()))
+        .map(|(_, router)| (*router).into())
         .collect();
-    own_routers.is_empty()
-        || gateways.is_empty()
-        || gateways.into_iter().any(|attribute| own_routers.contains(attribute))
+    own_routers.is_empty() || gateways.is_empty() || gateways.into_iter().any(|gateway| own_routers.contains(gateway))
 }
 
 /// An IPv6 socket keeps sending from a removed address, so a policy rule has to drop its packets.
@@ -271,18 +273,16 @@ fn source_rule(address: IpAddr) -> Option<RuleMessage> {
     let mut rule = RuleMessage::default();
     rule.header.family = AddressFamily::Inet6;
     rule.header.src_len = host_prefix_len(address);
-    rule.header.action = RuleAction::Blackhole;
+    rule.header.action = RuleAction::BlackHole;
     rule.attributes = vec![RuleAttribute::Source(address)];
     address.is_ipv6().then_some(rule)
 }
 
 async fn block_source(netlink: &Handle, address: IpAddr) {
-    if let Some(rule) = source_rule(address) {
-        let mut request = netlink.rule().add();
-        *request.message_mut() = rule;
-        if let Err(error) = request.execute().await {
-            warn!(%address, %error, "cannot block packets from the released address");
-        }
+    if let Some(rule) = source_rule(address)
+        && let Err(error) = netlink.rule().add(rule).execute().await
+    {
+        warn!(%address, %error, "cannot block packets from the released address");
     }
 }
 

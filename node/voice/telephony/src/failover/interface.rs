@@ -28,7 +28,7 @@ use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::{LinkAddr, MsgFlags, SockaddrStorage, sendto};
 use parking_lot::Mutex;
 use rtnetlink::Handle;
-use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo};
+use rtnetlink::packet_route::address::{AddressAttribute, AddressCacheInfo, AddressHeaderFlags, AddressMessage};
 use socket2::{Domain, Protocol, Socket, Type};
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_platform::fd_limit::move_to_low_fd;
@@ -518,16 +518,15 @@ pub(super) fn host_prefix_len(address: IpAddr) -> u8 {
 
 /// Adds or renews an address on the interface with this index.
 pub(super) async fn add_or_renew(handle: &Handle, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
-    let request = handle.address().add(index, address, host_prefix_len(address));
-    let mut request = request.replace();
-    let mut lifetime = CacheInfo::default();
+    let mut request = handle.address().replace_ip(index, address, host_prefix_len(address));
+    let mut lifetime = AddressCacheInfo::default();
     lifetime.ifa_preferred = LIFETIME_S;
     lifetime.ifa_valid = LIFETIME_S;
     let message = request.message_mut();
     if address.is_ipv6() {
         // Skip DAD, since the previous holder may still answer. Deprecate the address, so that other local processes do
         // not select it as their source.
-        message.header.flags = AddressHeaderFlags::Nodad;
+        message.header.flags = AddressHeaderFlags::NoDad;
         lifetime.ifa_preferred = 0;
     }
     let attributes = &mut message.attributes;
@@ -541,14 +540,12 @@ pub(super) async fn find(
     address: IpAddr,
     index: u32,
 ) -> Result<Option<AddressMessage>, rtnetlink::Error> {
-    let request = handle.address().get();
-    request
-        .set_link_index_filter(index)
-        .set_address_filter(address)
-        .set_prefix_length_filter(host_prefix_len(address))
-        .execute()
-        .try_next()
-        .await
+    let is_match = |message: &AddressMessage| {
+        message.header.prefix_len == host_prefix_len(address)
+            && message.attributes.contains(&AddressAttribute::Address(address))
+    };
+    let all: Vec<AddressMessage> = handle.address().dump().match_ifindex(index).execute().try_collect().await?;
+    Ok(all.into_iter().find(is_match))
 }
 
 fn has_lifetime(message: &AddressMessage) -> bool {

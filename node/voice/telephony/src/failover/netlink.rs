@@ -24,7 +24,12 @@ impl Netlink {
         }
         let (connection, handle, _) =
             rtnetlink::new_connection().map_err(|error| AddAddressError::from_io("netlink", &error))?;
-        *current = Some((handle.clone(), task::spawn(connection)));
+        let run = async move {
+            if let Err(error) = connection.await {
+                warn!(%error, "netlink connection failed");
+            }
+        };
+        *current = Some((handle.clone(), task::spawn(run)));
         Ok(handle)
     }
 }
@@ -35,23 +40,23 @@ mod tests {
 
     use super::*;
 
-    async fn can_list_links(handle: &Handle) -> bool {
-        let links: Result<Vec<_>, _> = handle.link().get().execute().try_collect().await;
-        links.is_ok_and(|links| !links.is_empty())
+    async fn can_list_addresses(handle: &Handle) -> bool {
+        let addresses: Result<Vec<_>, _> = handle.address().dump().execute().try_collect().await;
+        addresses.is_ok_and(|addresses| !addresses.is_empty())
     }
 
     #[tokio::test]
     async fn reconnects_after_the_connection_ends() {
         let netlink = Netlink::default();
         let first = netlink.handle().expect("a connection");
-        assert!(can_list_links(&first).await);
+        assert!(can_list_addresses(&first).await);
 
         let task = netlink.0.lock().as_ref().expect("a task").1.abort_handle();
         task.abort();
         while !task.is_finished() {
             tokio::task::yield_now().await;
         }
-        assert!(!can_list_links(&first).await);
-        assert!(can_list_links(&netlink.handle().expect("a new connection")).await);
+        assert!(!can_list_addresses(&first).await);
+        assert!(can_list_addresses(&netlink.handle().expect("a new connection")).await);
     }
 }

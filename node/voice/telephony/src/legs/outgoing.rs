@@ -248,7 +248,7 @@ impl NodeLegs {
         let target = row.target.as_ref().ok_or(Cause::FAILURE)?;
         let (route, flow) = self.invite_route(call, leg, target)?;
         // On a timeout or rejection, the call fails over to another address of this host.
-        let tried_address = Some(flow.remote).filter(|_| route.flows.len() > 1);
+        let tried_address = (route.flows.len() > 1).then_some(flow.remote);
         let encryption = shared.state.read().leg_security(call, row);
         if encryption == EncryptionPolicy::Required && !is_secure_flow(&flow) {
             // The SDP would expose the SRTP keys to anyone on the path.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use strowger_tests::poll::{DEADLINE, eventually};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
+use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
 
@@ -33,7 +33,7 @@ impl Client {
             Some(ca_file) => {
                 let mut roots = RootCertStore::empty();
                 roots.add(CertificateDer::from_pem_file(ca_file).expect("PEM")).expect("a CA");
-                let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+                let config = ClientConfig::builder_with_provider(Arc::new(strowger_types::tls_provider!()))
                     .with_safe_default_protocol_versions()
                     .expect("TLS versions")
                     .with_root_certificates(roots)

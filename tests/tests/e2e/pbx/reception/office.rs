@@ -224,7 +224,7 @@ impl TestPhone {
             let (audio, path) = latest()?;
             let old = before.as_ref().filter(|(_, old)| *old == path);
             let new = audio.get(old.map_or(0, |(audio, _)| audio.len())..)?;
-            (new.chunks_exact(800).filter(|window| predicate(window)).count() >= windows).then_some(())
+            (new.as_chunks::<800>().0.iter().filter(|window| predicate(*window)).count() >= windows).then_some(())
         });
         found.is_some()
     }

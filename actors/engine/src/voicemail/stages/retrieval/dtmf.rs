@@ -211,7 +211,7 @@ impl Engine {
                 if row.mailbox != retrieval.mailbox {
                     prompts.push(VoicemailPrompt::Shared);
                 }
-                let number = Some(&row.from.number).filter(|_| !row.from.hidden);
+                let number = (!row.from.hidden).then_some(&row.from.number);
                 prompts.push(VoicemailPrompt::From(number.cloned().unwrap_or_default()));
                 let next = retrieval.with_prompts(RetrievalStep::Envelope, prompts);
                 return self.set_retrieval_stage(id, next);

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use jiff::{Span, Zoned};
+use jiff::{Span, ZonedDateTime};
 use strowger_analytics::statistics::{StatsGrouping, parse_relative_time};
 use strowger_api::ops::ReplayQuery;
 use strowger_api::{Replay, ReplayContact};
@@ -56,15 +56,15 @@ fn parse_instant(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
         let (hour, rest) = time.trim().split_once(':').filter(|(hour, _)| matches!(hour.len(), 1 | 2))?;
         let time: Time = format!("{hour:0>2}:{rest}").parse().ok()?;
         let day = zoned(parse_relative_time(day, now, zone)?, zone)?.date();
-        day.to_datetime(time).to_zoned(zone.clone()).ok()?
+        day.to_datetime(time).to_zoned_datetime(zone.clone()).ok()?
     } else {
         zoned(now, zone)?.checked_sub(text.parse::<Span>().ok()?.abs()).ok()?
     };
     u64::try_from(local.timestamp().as_millisecond()).ok().map(TimeMs)
 }
 
-fn zoned(at: TimeMs, zone: &TimeZone) -> Option<Zoned> {
-    Some(at.timestamp()?.to_zoned(zone.clone()))
+fn zoned(at: TimeMs, zone: &TimeZone) -> Option<ZonedDateTime> {
+    Some(at.timestamp()?.to_zoned_datetime(zone.clone()))
 }
 
 #[cfg(test)]

@@ -91,7 +91,7 @@ fn received<'c>(
     // An extension that takes over a transferred outbound call talks to the callee, not to the colleague who dialled.
     let has_callee = is_placed
         && cdr.segments.iter().any(|segment| is_at_phone(segment) && matches!(segment.party, LegRole::Trunk(..)));
-    let number = if has_callee { Some(&cdr.to) } else { Some(&cdr.from).filter(|_| !cdr.is_withheld) };
+    let number = if has_callee { Some(&cdr.to) } else { (!cdr.is_withheld).then_some(&cdr.from) };
     match talk_ms {
         Some(talk_ms) => Some(("in", number, talk_ms)),
         // A ring group call that a colleague answered does not count as missed.

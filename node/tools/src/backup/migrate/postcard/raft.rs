@@ -73,7 +73,7 @@ mod tests {
         let entry = |commands: &[&[u8]]| {
             let proposals: Vec<_> = commands.iter().map(|bytes| ((1, 1, 1), bytes)).collect();
             let (normal, batch) = (1_u8, 0_u8);
-            postcard::to_stdvec(&((2, 1, 40), normal, batch, 0, proposals)).expect("encodes")
+            postcard::to_vec(&((2, 1, 40), normal, batch, 0, proposals)).expect("encodes")
         };
         let (tick, crm): (&[u8], &[u8]) = (&[1, 0], &[1, 8, 0]);
         assert_eq!(count_user_commands(&entry(&[tick])), Ok(0));

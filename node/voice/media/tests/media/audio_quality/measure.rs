@@ -307,7 +307,7 @@ fn best_match(received: &[f64], reference: &[f64]) -> Match {
 }
 
 fn decimate(audio: &[f64]) -> Vec<f64> {
-    let parts = audio.chunks_exact(DECIMATION);
+    let parts = audio.as_chunks::<DECIMATION>().0.iter();
     parts.map(|part| part.iter().sum()).collect()
 }
 

@@ -139,7 +139,7 @@ pub(super) async fn resolve_servers(
     let (addresses, ttl) = lookup_addresses(resolver, &host.name, port).await?;
     let server = Server { name: host.name.clone(), priority: 0, weight: 0, addresses };
     let servers = Servers { protocol: host.protocol.unwrap_or(Protocol::Udp), list: vec![server], is_srv: false };
-    let ttl = Some(ttl).filter(|_| is_complete);
+    let ttl = is_complete.then_some(ttl);
     Ok(DnsAnswer { servers, ttl })
 }
 
@@ -212,7 +212,7 @@ async fn resolve_targets(
         return Err(format!("cannot resolve the SRV targets: {reason}"));
     }
     let servers = Servers { protocol, list, is_srv: true };
-    let ttl = Some(ttl).filter(|_| last_error.is_none());
+    let ttl = last_error.is_none().then_some(ttl);
     Ok(DnsAnswer { servers, ttl })
 }
 

@@ -126,11 +126,12 @@ fn identify(kind: &Kind, request: &Request) -> Option<(String, Option<String>)> 
 /// Identifies the caller by the tone in the uploaded WAV file.
 fn identify_caller(form: &[u8]) -> Option<String> {
     let wav = form.windows(4).position(|bytes| bytes == b"RIFF")?;
-    let samples = form[wav + 44..].chunks_exact(2);
-    let pcm: Vec<i16> = samples.map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let samples = form[wav + 44..].as_chunks::<2>().0.iter();
+    let pcm: Vec<i16> = samples.map(|pair| i16::from_le_bytes(*pair)).collect();
     // Analyse each packet separately, because jitter shifts the tone's phase between packets.
-    let packets_with =
-        |hz: u32| pcm.chunks_exact(160).filter(|packet| tone::energy_ratio(packet, tone::RATE, hz) > 0.5).count();
+    let packets_with = |hz: u32| {
+        pcm.as_chunks::<160>().0.iter().filter(|packet| tone::energy_ratio(*packet, tone::RATE, hz) > 0.5).count()
+    };
     let (number, _) = (1..=ITEMS).map(caller).max_by_key(|(_, hz)| packets_with(*hz))?;
     Some(number)
 }
