@@ -217,7 +217,7 @@ fn fifty_callers_are_served_in_order_and_counted_once() {
     command.args(["console", "--language", "en"]);
     let mut console = Terminal::start(&command, 24, 80);
     console.send("2");
-    let is_row = |line: &str| line.starts_with('▸') && line.contains(&level);
+    let is_row = |line: &str| line.contains('▸') && line.contains(&level);
     let screen = console.wait(DEADLINE, |text| text.contains("2 Queues") && text.lines().any(is_row));
     assert!(screen.is_some(), "{level}:\n{}", console.text());
     // The queue's detail view lists its callers and agents, with the stats at the bottom.

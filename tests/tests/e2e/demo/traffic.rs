@@ -25,12 +25,14 @@ fn traffic_fills_the_integration_lists() {
             rows.find(|row| row[field] == value)
         });
     }
-    let (_, alarms, _) = cluster.command(&["alarm", "list"]);
+    // The alarms about targets wait for their periodic check.
+    let alarms = eventually(Duration::from_secs(120), "every seeded incident has an alarm", || {
+        let (_, alarms, _) = cluster.command(&["alarm", "list"]);
+        let incidents = ["SW0666", "SW0730", "SW0801", "SW0880", "SW0881"];
+        incidents.iter().all(|code| alarms.contains(code)).then_some(alarms)
+    });
     for connector_failure in ["SW0810", "SW0662", "SW0665"] {
         assert!(!alarms.contains(connector_failure), "{alarms}");
-    }
-    for incident in ["SW0666", "SW0730", "SW0801", "SW0880", "SW0881"] {
-        assert!(alarms.contains(incident), "{alarms}");
     }
     assert!(cluster.control("kill")["error"].as_str().is_some_and(|error| error.contains("quorum")));
 }

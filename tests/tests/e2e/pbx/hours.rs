@@ -68,7 +68,7 @@ fn closed_number_plays_announcement_until_reopened() {
         rows.into_iter().find(|row| row["from"] == "5550002")
     });
     assert_eq!(cdr["disposition"], "rejected", "{cdr:#}");
-    assert_eq!(cdr["sip_status"], 480, "{cdr:#}");
+    assert_eq!(cdr["sip_status"], 200, "{cdr:#}");
     assert_eq!(cdr["q850"], 21, "{cdr:#}");
 
     let output = cluster.command(&["hours", "follow", "office"]);

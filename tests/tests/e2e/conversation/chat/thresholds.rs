@@ -41,7 +41,7 @@ fn waiting_chat_raises_an_alarm_and_tops_the_wallboard() {
     let is_readable = "[...document.querySelectorAll('#queues th')].every((cell) =>
         parseFloat(getComputedStyle(cell).fontSize) >= 31 &&
         cell.getBoundingClientRect().bottom <= document.querySelector('#legend').offsetTop)";
-    assert_eq!(wallboard.eval(is_readable), true);
+    eventually(DEADLINE, "every row is legible and in view", || (wallboard.eval(is_readable) == true).then_some(()));
     wallboard.wait_for_text_in(DEADLINE, "#queues", "customer-service-39");
     wallboard.wait_for_text_in(DEADLINE, "#queues tr", "!! main");
 
