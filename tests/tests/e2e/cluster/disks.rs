@@ -179,14 +179,15 @@ fn check_disk_stalls(rounds: &[bool]) {
     let Some(library) = build_shim(dir.path()) else {
         return;
     };
-    let fault_file = dir.path().join("fault");
-    let environment = [
-        ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
-        ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
-    ];
     let mut cluster = Cluster::start("basic.toml");
     let mut next = 31_000;
-    for &on_leader in rounds {
+    for (round, &on_leader) in rounds.iter().enumerate() {
+        // A node of an earlier round still has the shim, and must not stall again.
+        let fault_file = dir.path().join(format!("fault-{round}"));
+        let environment = [
+            ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
+            ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
+        ];
         let node = restart_with_shim(&mut cluster, on_leader, &environment);
         let mut history = History::new(&cluster, next);
         history.write_many(3);
@@ -195,6 +196,9 @@ fn check_disk_stalls(rounds: &[bool]) {
         wait_declared_down(&cluster, node);
         history.write_many(3);
         history.check(&others(node));
+        eventually(DEADLINE, "the stall is logged", || {
+            cluster.log(node).iter().any(|line| line.to_string().contains("SW0408")).then_some(())
+        });
         std::fs::remove_file(&fault_file).expect("removed");
         history.check(&[1, 2, 3]);
         next = history.next;
@@ -202,9 +206,6 @@ fn check_disk_stalls(rounds: &[bool]) {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             nodes.iter().all(|node| node["state"] == "up").then_some(())
         });
-        let log = cluster.log(node);
-        let has_alarm = log.iter().any(|line| line.to_string().contains("SW0408"));
-        assert!(has_alarm, "the stall is logged");
         println!("leader: {on_leader}: all acknowledged writes are on every node");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -234,7 +235,12 @@ fn call_rejected_during_a_disk_stall_never_rings() {
         ("STROWGER_FAULT", fault_file.to_str().expect("plain ASCII")),
     ];
     let mut cluster = Cluster::start("basic.toml");
-    let node = restart_with_shim(&mut cluster, true, &environment);
+    // Any two nodes commit, so the stall must hit both followers.
+    let node = cluster.leader();
+    for follower in others(node) {
+        cluster.terminate(follower);
+        cluster.restart_with(follower, &environment);
+    }
     let address = eventually(DEADLINE, "the leader holds an address", || {
         cluster.sip().iter().copied().find(|address| cluster.holder(*address) == node)
     });
@@ -246,7 +252,9 @@ fn call_rejected_during_a_disk_stall_never_rings() {
     std::fs::write(&fault_file, "hang").expect("written");
     let call = caller.call(address, "1004");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(503));
-    wait_declared_down(&cluster, node);
+    // The call may commit now, and does so before this write.
+    std::fs::remove_file(&fault_file).expect("removed");
+    History::new(&cluster, 32_000).write();
     let peer = cluster.api(others(node)[0]);
     eventually(DEADLINE, "no call is left", || peer.list("/v1/calls").filter(Vec::is_empty));
     assert!(callee.calls().is_empty(), "the callee rang");
@@ -254,7 +262,6 @@ fn call_rejected_during_a_disk_stall_never_rings() {
     let cdrs = peer.cdrs().expect("CDRs");
     println!("{} CDRs", cdrs.len());
     assert!(cdrs.iter().all(|cdr| cdr["disposition"] == "failed"), "{cdrs:?}");
-    std::fs::remove_file(&fault_file).expect("removed");
 }
 
 #[test]
