@@ -4,6 +4,7 @@ use std::process::Command;
 
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{PASSWORD, cli, stdout};
@@ -62,9 +63,19 @@ fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
     page.click("#phone-on");
     let registrations = || cluster.any_api().list("/v1/registrations");
     eventually(DEADLINE, "the softphone registers", || registrations().filter(|rows| rows.len() == 1));
+    cli(&cluster, "agent sign-in a1");
+    let caller = Phone::new([127, 0, 0, 71].into(), "01020000010", "", 620);
+    let call = caller.call(cluster.service(0), "4008");
+    page.wait_for_text_in(DEADLINE, "#state", "Ringing");
+    page.shortcut("Enter");
+    page.wait_for_text_in(DEADLINE, "#state", "On call");
 
     cli(&cluster, "user disable ann");
+    eventually(DEADLINE, "the caller is requeued", || {
+        cluster.any_api().list("/v1/calls")?.pop().filter(|call| call["state"] == "queued")
+    });
     assert_eq!(registrations(), Some(Vec::new()));
     page.wait_for_text(DEADLINE, "Forgot your password?");
     assert_eq!(registrations(), Some(Vec::new()));
+    assert!(call.view().ended.is_none(), "{:?}", call.view());
 }
