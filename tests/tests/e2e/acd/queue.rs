@@ -225,7 +225,7 @@ fn fifty_callers_are_served_in_order_and_counted_once() {
     console.send("G");
     let text = console.wait(DEADLINE, |text| {
         let mut lines = text.lines();
-        lines.any(|line| line.contains("calls answered") && line.contains("50"))
+        lines.any(|line| line.contains("Calls answered") && line.contains("50"))
     });
     println!("{}", text.unwrap_or_else(|| panic!("the console shows 50:\n{}", console.text())));
     console.send("q");
