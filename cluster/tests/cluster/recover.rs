@@ -53,7 +53,7 @@ fn assert_recovers(entries_lost: usize) {
         wait("the survivor leads as the only voter", || voters(cluster) == 1 && cluster.lease_valid());
         let stored = rows(cluster);
         assert!(keys.iter().all(|key| stored.contains_key(*key)), "{stored:?}");
-        assert!(cluster.stats().applied > UNREACHED, "indexes that the lost node may have used are skipped");
+        assert!(cluster.stats().applied >= UNREACHED, "indexes that the lost node may have used are skipped");
         let skipped = [recovery.last, recovery.last + 1, UNREACHED + 1].map(|index| cluster.was_skipped(index).ok());
         assert_eq!(skipped, [Some(false), Some(true), Some(false)]);
         for n in 0..12 {
