@@ -237,6 +237,11 @@ impl Engine {
         self.inner.pool.has_port(local, port)
     }
 
+    /// Sets the epochs of the service addresses, so that new legs avoid the ports of each address's previous holder.
+    pub fn set_address_epochs(&self, epochs: impl IntoIterator<Item = (IpAddr, u32)>) {
+        self.inner.pool.set_epochs(epochs.into_iter().collect());
+    }
+
     /// Reserves ports for a minute, for legs that will be opened on them. Other legs get them only as a last resort.
     pub fn reserve_ports(&self, local: IpAddr, ports: impl IntoIterator<Item = u16>) -> Result<(), OpenError> {
         self.inner.pool.reserve(local, ports, limits::PORT_RESERVATION)

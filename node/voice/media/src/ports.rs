@@ -26,6 +26,9 @@ pub(crate) struct PortPool {
     /// The addresses among which the port range is partitioned, in order. Unlisted addresses may use the whole range.
     /// If there are fewer pairs than addresses, the range is not partitioned.
     partitions: Mutex<Vec<IpAddr>>,
+    /// The epoch of each service address. Its parity selects every other pair, so that successive holders use different
+    /// ports: a far end that was still ringing sends RTP to a port that only the previous holder knew.
+    epochs: Mutex<HashMap<IpAddr, u32>>,
     pools: Mutex<HashMap<IpAddr, Pool>>,
 }
 
@@ -54,9 +57,8 @@ impl PortPool {
     pub(crate) fn new(range: &RangeInclusive<u16>, in_use_max: usize) -> Option<Arc<Self>> {
         let first = range.start().checked_next_multiple_of(2)?;
         let pairs = usize::from(range.end().checked_sub(first)?).div_ceil(2);
-        (pairs > 0 && first > 0).then(|| {
-            Arc::new(Self { first, pairs, in_use_max, partitions: Mutex::default(), pools: Mutex::new(HashMap::new()) })
-        })
+        let (partitions, epochs, pools) = Default::default();
+        (pairs > 0 && first > 0).then(|| Arc::new(Self { first, pairs, in_use_max, partitions, epochs, pools }))
     }
 
     /// Port pairs a local address can have in use.
@@ -67,6 +69,10 @@ impl PortPool {
     /// Partitions the pairs among these addresses. Existing leases are unaffected.
     pub(crate) fn partition(&self, addresses: Vec<IpAddr>) {
         *self.partitions.lock() = addresses;
+    }
+
+    pub(crate) fn set_epochs(&self, epochs: HashMap<IpAddr, u32>) {
+        *self.epochs.lock() = epochs;
     }
 
     /// The port range of the address at `position` out of `count` addresses; `None` if there are too few ports to
@@ -114,6 +120,7 @@ impl PortPool {
             PortPriority::Normal => limits::EMERGENCY_PORT_PAIRS.min(self.pairs().min(pairs) / 10),
             PortPriority::Urgent => 0,
         };
+        let parity = self.epochs.lock().get(&local).map(|epoch| usize::from(epoch % 2 == 1));
         self.with_pool(local, reserve, |pool| {
             if pool.in_use + reserve >= pairs && pool.free_in(&partition) <= reserve {
                 return Err(OpenError::PortsExhausted { local, pairs });
@@ -127,8 +134,11 @@ impl PortPool {
             let mut free = (0..pairs)
                 .map(|step| partition.start + (next + step) % pairs)
                 .filter(|index| pool.taken.get(*index) == Some(&false));
-            // Prefer an unreserved pair, but use a reserved one rather than fail: its leg may never arrive.
-            let index = free.clone().find(|index| !is_reserved(index));
+            // In a crowded half, a freed pair would be reused too soon.
+            let parity = parity.filter(|_| pool.in_use < pairs / 4);
+            let is_preferred = |index: &usize| parity.is_none_or(|parity| index % 2 == parity) && !is_reserved(index);
+            // Use a reserved pair rather than fail: its leg may never arrive.
+            let index = free.clone().find(is_preferred);
             let index = index.or_else(|| free.next());
             let index = index.ok_or(OpenError::PortsExhausted { local, pairs })?;
             pool.next = index + 1;
@@ -357,6 +367,19 @@ mod tests {
         assert_eq!(pool.port_partition(0, 3), None);
         let leases = [(); 3].map(|()| pool.allocate(LOCAL, PortPriority::Urgent).ok());
         assert_eq!(leases.iter().flatten().count(), 2);
+    }
+
+    #[test]
+    fn successive_holders_of_an_address_use_different_ports() {
+        let [previous, next] = [7, 8].map(|epoch| {
+            let pool = PortPool::new(&(20_000..=20_079), 100).expect("40 pairs");
+            pool.set_epochs(HashMap::from([(LOCAL, epoch)]));
+            let allocate = || pool.allocate(LOCAL, PortPriority::Urgent).ok();
+            let used: BTreeSet<u16> = (0..100).filter_map(|_| Some(allocate()?.port())).collect();
+            assert_eq!(std::iter::from_fn(allocate).collect::<Vec<_>>().len(), 40, "capacity is not halved");
+            used
+        });
+        assert_eq!((previous.len(), next.len(), previous.is_disjoint(&next)), (20, 20, true));
     }
 
     #[test]

@@ -132,6 +132,7 @@ async fn reconcile(shared: &Arc<Shared>, progress: &mut ReconcileState) -> bool 
         (held, state.addresses.keys().copied().collect())
     };
     let held: BTreeSet<IpAddr> = rows.keys().copied().collect();
+    shared.engine.set_address_epochs(rows.values().map(|row| (row.address, row.epoch)));
     if !progress.swept && !all.is_empty() {
         progress.swept = true;
         shared.interfaces.remove_stale(&all, &held).await;

@@ -3,8 +3,9 @@
 //! The new owner resends the INVITE with the previous owner's Call-ID, tag, CSeq and branch. A carrier that already has
 //! it retransmits its last response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
 //!
-//! - The port of the old offer is unknown, and so not reserved. The re-INVITE has a higher `o=` version, and is
-//!   repeated after every later failover. It also obtains an SDP answer that went to the old owner in a reliable 183.
+//! - The port of the old offer is unknown, but the new owner allocates from the other half of the pool.
+//! - The re-INVITE has a higher `o=` version, and is repeated after every later failover. It also obtains an SDP answer
+//!   that went to the old owner in a reliable 183.
 //! - PRACK and later requests use the new epoch's CSeq range.
 //! - The response timeout is at least 5 s, because an uncommitted 200 may be repeated only every 4 s.
 //! - After a rejection that the old owner acknowledged, the carrier absorbs the INVITE for 5 s, and then treats it as
