@@ -360,6 +360,17 @@ fn audio_gap_of_hundred_calls_on_node_kill() {
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn phone_whose_answer_was_lost_is_not_treated_as_busy() {
+    assert_lost_answer_rings_again(Duration::ZERO);
+}
+
+/// The phone retransmits its 200 after 3.5 s, and then not for another 4 s.
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn phone_whose_answer_was_lost_is_not_treated_as_busy_after_a_slow_failover() {
+    assert_lost_answer_rings_again(Duration::from_millis(3_600));
+}
+
+fn assert_lost_answer_rings_again(without_quorum: Duration) {
     use_production_leases();
     let mut cluster = Cluster::start("basic.toml");
     let victim = cluster.leader();
@@ -376,10 +387,18 @@ fn phone_whose_answer_was_lost_is_not_treated_as_busy() {
     let first_ring = callee.incoming(0, DEADLINE).expect("the callee rings");
     call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
 
+    if !without_quorum.is_zero() {
+        // A slow failover rejects a call whose admission is unconfirmed, and no event reports the confirmation.
+        std::thread::sleep(Duration::from_secs(1));
+    }
     println!("the 200 reaches node {victim}, which is killed before reading it");
     cluster.signal(victim, Signal::SIGSTOP);
     first_ring.answer();
+    let third = survivor % 3 + 1;
+    cluster.signal(third, Signal::SIGSTOP);
     cluster.kill(victim);
+    std::thread::sleep(without_quorum);
+    cluster.signal(third, Signal::SIGCONT);
     let second_ring = callee.incoming(1, DEADLINE);
     let second_ring = second_ring.unwrap_or_else(|| panic!("the callee did not ring again: {:?}", call.view()));
     assert_eq!(second_ring.view().phase, Phase::Ringing, "{:?}", second_ring.view());

@@ -37,8 +37,8 @@ use crate::trunk::dns::{self, protocol_of};
 use crate::trunk::routing;
 
 /// How long to wait for a phone to release the INVITE of a failed node. If it has just answered, it retransmits its 200
-/// within this time and can be sent a BYE; a new INVITE before that would find it busy.
-const STALE_CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// at least every 4 s (T2) and can then be sent a BYE; a new INVITE before that would find it busy.
+const STALE_CALL_TIMEOUT: Duration = Duration::from_millis(strowger_model::limits::ORPHANED_LEG_MS);
 const STALE_CALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The call's anchor address and trunk, which select the source address of a request.
