@@ -96,6 +96,25 @@ async fn leaver_loses_the_tokens_of_her_agent_and_those_that_she_created() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn namesake_of_a_leaver_gets_the_agent_only_once_it_is_recreated() {
+    let bench = Bench::with_site().await;
+    let agent = json!({"name": "jsmith", "values": {"queues": ["main"]}});
+    let user = json!({"userName": "jsmith@example.com"});
+    expect(&bench, "POST", "/v1/site/objects/agent", Some(&agent), 200).await;
+    let leaver = expect(&bench, "POST", USERS, Some(&user), 201).await;
+    expect(&bench, "DELETE", &format!("{USERS}/{}", text_at(&leaver, "/id")), None, 204).await;
+    let refusal = expect(&bench, "POST", USERS, Some(&user), 409).await;
+    assert!(text_at(&refusal, "/detail").contains("agent jsmith has the history of a removed user"), "{refusal}");
+
+    let returning = json!({"name": "jo", "role": "agent", "agent": "jsmith"});
+    expect(&bench, "POST", "/v1/users", Some(&returning), 200).await;
+    expect(&bench, "DELETE", "/v1/site/objects/agent/jsmith", None, 200).await;
+    expect(&bench, "POST", "/v1/site/objects/agent", Some(&agent), 200).await;
+    expect(&bench, "POST", USERS, Some(&user), 201).await;
+    assert_eq!(bench.context.state.read().users["jsmith@example.com"].access.agent, Some("jsmith".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn audit_chain_survives_an_erasure_and_exposes_changes() {
     let bench = Bench::with_site().await;
     let profile = json!({"name": "Ann Quill", "numbers": ["+8613800138000"]});

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use strowger_model::call::LegRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{Extension, TenantId, TokenId};
+use strowger_model::ids::{AgentId, Extension, TenantId, TokenId};
 use strowger_model::pbx::forwarding::ForwardingRow;
 use strowger_model::ports::Rows;
 use strowger_model::security::access::{AuditRow, TokenRow, TokenSpec};
-use strowger_model::security::ownership::NameKind;
+use strowger_model::security::ownership::{NameKind, OwnershipHistory};
 use strowger_model::security::user::{
     Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange, UserRow,
 };
@@ -52,7 +52,7 @@ impl Engine {
             inviter: self.scoped_inviter(id),
             access_change_id: None,
         };
-        if let Err(rejection) = self.check_user(&user) {
+        if let Err(rejection) = self.check_user(&user).and_then(|()| self.check_agent_matched_by_name(&user)) {
             return Reply::Refused(rejection);
         }
         self.reset_extension_for_user(&user);
@@ -60,6 +60,23 @@ impl Engine {
         self.event("user.added", user.name(), [("role", user.access.role_name().into())]);
         self.state.users.insert(user);
         Reply::Done
+    }
+
+    /// The identity provider's users are matched to agents by name. A new colleague with a leaver's name must not get
+    /// the leaver's calls, reviews and voicemail that way.
+    fn check_agent_matched_by_name(&self, user: &UserRow) -> Result<(), Rejection> {
+        let history = self.ownership_history(&user.access.tenant);
+        let was_vacated = |agent: &&AgentId| {
+            let removal = history.vacated_agents.get(*agent);
+            removal.is_some_and(|id| history.is_same_entity(NameKind::Agent, agent.as_str(), *id))
+        };
+        match user.access.agent.as_ref().filter(|_| user.directory.is_some()).filter(was_vacated) {
+            Some(agent) => Err(Rejection::Conflict(format!(
+                "agent {agent} has the history of a removed user: remove the agent from the site and add it again, \
+                 or invite the returning user with `strowger user add`"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Audits a change that a role mapping has caused, since it has no author.
@@ -206,6 +223,10 @@ impl Engine {
         if let Some(extension) = user.access.extension {
             self.vacate_extension(&user.access.tenant, extension);
         }
+        if let Some(agent) = user.access.agent.filter(|_| self.has_level(4)) {
+            let id = self.mint_id();
+            self.edit_ownership_history(&user.access.tenant, |history| _ = history.vacated_agents.insert(agent, id));
+        }
         Reply::Done
     }
 
@@ -213,7 +234,9 @@ impl Engine {
         let mut user = old.clone();
         user.access = TokenSpec { name: old.access.name.clone(), hash: old.access.hash, ..new.access };
         user.agent_number = new.agent_number.or_else(|| self.free_agent_number(&user.access));
-        if let Err(rejection) = self.check_user(&user) {
+        let is_mapped = self.state.batch.author.is_none() && user.access.agent != old.access.agent;
+        let check_mapping = |()| if is_mapped { self.check_agent_matched_by_name(&user) } else { Ok(()) };
+        if let Err(rejection) = self.check_user(&user).and_then(check_mapping) {
             return Reply::Refused(rejection);
         }
         if user.access != old.access || self.stale_queue(old).is_some() || self.stale_team(old).is_some() {
@@ -376,8 +399,12 @@ impl Engine {
     fn vacate_extension(&mut self, tenant: &TenantId, extension: Extension) {
         self.revoke_extension_tokens(tenant, &extension);
         let id = self.mint_id();
+        self.edit_ownership_history(tenant, |history| _ = history.vacated.insert(extension, id));
+    }
+
+    fn edit_ownership_history(&mut self, tenant: &TenantId, edit: impl FnOnce(&mut OwnershipHistory)) {
         if let Some(mut row) = self.state.sites.get(tenant).cloned() {
-            Arc::make_mut(&mut Arc::make_mut(&mut row).ownership_history).vacated.insert(extension, id);
+            edit(Arc::make_mut(&mut Arc::make_mut(&mut row).ownership_history));
             self.state.sites.insert(row);
         }
     }

@@ -286,6 +286,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("MenuVisit.codes_accepted", 4),
     ("Recording.paused_epochs", 4),
     ("RecordingRow.paused_epochs", 4),
+    ("Tenures.vacated_agents", 4),
     ("RecordingRow.is_silent", 4),
 ];
 

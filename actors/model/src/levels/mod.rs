@@ -90,7 +90,8 @@
 //! audit log's hash chain and feature codes; OTLP webhooks; previews of site changes; agent scores; agents who follow
 //! their shifts; queue owners; maintenance costs; signed statements; lasting history of customer fields; accepted
 //! codes in IVR sessions; softphone calls that end with a forced logout; automatic transfers; no campaign
-//! caller ID of another client; pauses across a failover and G.729 silence in recordings.
+//! caller ID of another client; pauses across a failover and G.729 silence in recordings; leavers' agents that are not
+//! reassigned by name.
 
 mod declared;
 

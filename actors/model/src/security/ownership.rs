@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use crate::cluster::clock::ClockReversal;
-use crate::ids::{ClientName, Extension, QueueName};
+use crate::ids::{AgentId, ClientName, Extension, QueueName};
 use crate::ports::time::OUTAGE_MS_MAX;
 use crate::statistics::counters::{StatsCounters, Subject};
 use crate::statistics::per_client::{QueueOwner, QueueOwners};
@@ -186,6 +186,9 @@ pub struct OwnershipHistory {
     /// it ends no ownership period.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub vacated: BTreeMap<Extension, u64>,
+    /// The same for agents.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub vacated_agents: BTreeMap<AgentId, u64>,
 }
 
 impl OwnershipHistory {
