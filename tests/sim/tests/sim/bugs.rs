@@ -34,12 +34,11 @@ fn copy_sources(into: &Path) {
 fn build(copy: &Path, target: &Path) -> PathBuf {
     let mut build = Command::new(env!("CARGO"));
     build.args(["build", "--release", "--locked", "--offline", "--quiet"]);
-    // Skip the daemon, which only reads the site files and takes longer to build than everything else.
     build.args(["-p", "strowger-sim"]);
     build.current_dir(copy).env("CARGO_TARGET_DIR", target);
     // Bugs are found within a few seeds, so build time matters more than run time.
     build.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
-    build.env("CARGO_PROFILE_RELEASE_DEBUG", "false");
+    build.env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256").env("CARGO_INCREMENTAL", "1");
     let (built, text) = run(&mut build);
     assert!(built, "the copy does not build:\n{text}");
     target.join("release/strowger-sim")
@@ -73,21 +72,21 @@ fn find_failing_history(copy: &Path, target: &Path) -> Result<String, String> {
     output.lines().find(|line| line.starts_with("Err(Fail(")).map(str::to_owned).ok_or(output)
 }
 
-/// Reintroduces one bug. Returns a description of the seed that detects it, or an error.
-fn detect_bug(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
-    let properties = text.lines().find_map(|line| line.strip_prefix("breaks: "));
-    let properties: Vec<&str> = properties.expect("the patch names the properties it violates").split(' ').collect();
-    // Reuse the same directories for all patches, so that dependencies are compiled only once.
-    let _ = std::fs::remove_dir_all(source);
-    copy_sources(source);
+fn git_apply(options: &[&str], patch: &Path, source: &Path) {
     let mut apply = Command::new("git");
-    apply.arg("apply").arg(patch).current_dir(source);
+    apply.arg("apply").args(options).arg(patch).current_dir(source);
     // The copy is inside this repository. Without this, git treats it as part of the repository and silently changes
     // nothing.
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
     let (applied, reason) = run(&mut apply);
     assert!(applied, "{} no longer applies:\n{reason}", patch.display());
+}
+
+/// Describes the seed that detects the bug in a patched copy.
+fn detect_bug(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
+    let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
+    let properties = text.lines().find_map(|line| line.strip_prefix("breaks: "));
+    let properties: Vec<&str> = properties.expect("the patch names the properties it violates").split(' ').collect();
     if properties == ["contact-model"] {
         return find_failing_history(source, target);
     }
@@ -118,10 +117,7 @@ fn patches() -> Vec<PathBuf> {
 #[test]
 fn bug_patches_still_apply() {
     for patch in patches() {
-        let mut apply = Command::new("git");
-        apply.args(["apply", "--check"]).arg(&patch);
-        let (applies, reason) = run(apply.current_dir(repository()));
-        assert!(applies, "{} needs updating:\n{reason}", patch.display());
+        git_apply(&["--check"], &patch, &repository());
     }
 }
 
@@ -130,10 +126,16 @@ fn bug_patches_still_apply() {
 fn reintroduced_bugs_are_detected() {
     let base = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bugs");
     let (source, target) = (base.join("source"), base.join("target"));
+    // One copy serves all patches, so that cargo rebuilds only what they touch.
+    let _ = std::fs::remove_dir_all(&source);
+    copy_sources(&source);
     let mut missed = Vec::new();
     for patch in &patches() {
         let name = patch.file_stem().expect("a file").to_string_lossy();
-        match detect_bug(patch, &source, &target) {
+        git_apply(&[], patch, &source);
+        let detected = detect_bug(patch, &source, &target);
+        git_apply(&["--reverse"], patch, &source);
+        match detected {
             Ok(found) => println!("{name}: {found}"),
             Err(output) => {
                 println!("{name}: not found");
