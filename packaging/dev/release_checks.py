@@ -15,15 +15,20 @@ from pathlib import Path
 from typing import TypedDict
 
 RESULTS = Path("packaging/release-checks.json")
-# No check depends on these. `make test` covers the manual's examples and the sealed fixtures.
+# No check depends on these, so documenting and sealing a release repeat none. `make test` covers
+# the manual's examples and the sealed files.
 IGNORED = (
     "*.md",
     "docs/images",
     "tests/benches",
-    "tests/fixtures",
+    "*/level-[0-9]*",
+    "*/golden-[0-9]*",
+    "tests/tests/e2e/compat/releases*",
     "packaging/releases.toml",
     RESULTS,
 )
+# Hashed without the version's `-dev`.
+VERSIONED = ("Cargo.toml", "Cargo.lock")
 DEBUG_PARTS = ("crates", "scenarios", "failover", "providers", "browser", "interop")
 # Those without a release build come first, so that their failures show early.
 CHECKS: dict[str, str] = {
@@ -58,7 +63,12 @@ def sources() -> str:
     """A hash of the committed sources."""
     if changes := git("status", "--porcelain"):
         sys.exit(f"release checks: commit these changes first:\n{changes.decode()}")
-    return hashlib.sha256(git("ls-files", "--stage")).hexdigest()[:16]
+    digest = hashlib.sha256()
+    for entry in git("ls-files", "--stage").splitlines():
+        name = entry.partition(b"\t")[2].decode()
+        is_versioned = name in VERSIONED
+        digest.update(Path(name).read_bytes().replace(b'-dev"', b'"') if is_versioned else entry)
+    return digest.hexdigest()[:16]
 
 
 def status(result: Result | None, current: str) -> str:
