@@ -57,7 +57,8 @@ pub(super) const REPORT: &[ReportKey] = &[
     .since(4)
     .details(
         "The signature is Ed25519. Give the client the public key from `strowger statement key CLIENT`, with which \
-         `openssl pkeyutl -verify -rawin -pubin -inkey key.pem -in FILE -sigfile FILE.sig` checks a file.",
+         `openssl pkeyutl -verify -rawin -pubin -inkey key.pem -in FILE -sigfile FILE.sig` checks a file. A restore \
+         from backup makes a new key pair, so clients then need both public keys.",
     ),
     ReportKey::text(
         "directory",

@@ -167,8 +167,10 @@ fn store_customers(fixture: &Fixture) {
     );
 }
 
-/// Two users, a token, and a removed agent's token that a rollback would restore.
+/// Invited and provisioned users, a token, and a removed agent's token that a rollback would restore.
 fn store_users(fixture: &Fixture) {
+    let provisioned = json!({"userName": "a2@example.com", "externalId": "0a21"});
+    send("POST", "/scim/v2/Users", Some(&fixture.read("n1/data/admin.token")), &provisioned);
     let link = fixture.cli("n1", "user add sue --role supervisor");
     let (_, invitation) = link.trim().split_once("/invite#").expect("a link");
     let accept = json!({"invitation": invitation, "password": USER_PASSWORD});

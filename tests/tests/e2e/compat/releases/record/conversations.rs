@@ -37,14 +37,16 @@ fn store_closed_chat(fixture: &Fixture, api: &Api) {
             "interaction link {chat} --customer C2
              interaction reply {chat} 'It ships today.'
              interaction reply {chat} 'Asked twice.' --note
+             interaction label {chat} --add delivery
              interaction close {chat} --outcome order"
         ),
     );
     visitor.read_until(|frame| frame["survey"].is_string());
     request(&mut visitor, &json!({"type": "survey", "id": "survey", "score": 5}));
+    wait_for(api, &format!("summaries/{chat}"), "/text");
 }
 
-/// An open conversation with an attachment, a sent reply and an unsent one.
+/// An open conversation with an attachment, a sent reply and an unsent one; and the draft of a new message.
 fn store_draft(fixture: &Fixture, api: &Api) {
     let attachment = json!({"name": "order.txt", "media_type": "text/plain", "data": "NDcxMQ=="});
     let message = json!({"id": "m-1", "from": "user-17", "text": "My order", "attachments": [attachment]});
@@ -55,6 +57,8 @@ fn store_draft(fixture: &Fixture, api: &Api) {
     let token = fixture.cli("n1", "token create --role agent --agent a3 --name desk");
     let draft = json!({"id": "draft", "text": "Order 4711 is"});
     send("PUT", &format!("/v1/interactions/{id}/draft"), Some(&token), &draft);
+    let draft = json!({"account": "email:support", "customer": "C1", "text": "Dear Ms Meyer,"});
+    send("PUT", "/v1/agents/a3/draft", Some(&token), &draft);
 }
 
 fn wait_for_assignment(api: &Api, channel: &str) -> String {

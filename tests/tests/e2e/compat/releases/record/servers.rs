@@ -2,16 +2,22 @@
 
 use std::net::{TcpListener, TcpStream};
 
+use serde_json::json;
 use strowger_tests::mock_server::{self, Pdu, Response};
 use strowger_tests::poll::eventually;
 
 use super::JOB_TIMEOUT;
 
-/// A speech-to-text engine, a messenger bridge, and a webhook receiver that rejects everything.
+/// A speech-to-text engine, a language model, a messenger bridge, and a webhook receiver that rejects everything.
 pub fn serve_http() {
     mock_server::serve_http("127.0.0.87:8000", |request| {
         Some(match request.path.as_str() {
             "/rejected" => Response::new(400, "{}"),
+            "/v1/chat/completions" => {
+                let content = json!({"summary": "Asked where the order is.", "outcome": "order"}).to_string();
+                let choice = json!({"message": {"role": "assistant", "content": content}, "finish_reason": "stop"});
+                Response::new(200, json!({"choices": [choice]}).to_string())
+            }
             _ => Response::new(200, r#"{"text": "Cancel my order, 谢谢"}"#),
         })
     });
