@@ -98,6 +98,7 @@ impl Engine {
         store_transcript(&mut self.writer(rows), &mut row, None);
         if row.error.is_none() && !row.utterances.is_empty() && recording.variable.is_none() {
             self.queue_summary(rows, Contact::Call(recording.call));
+            self.queue_deferred_review_drafts(rows, Contact::Call(recording.call));
         }
         if recording.training.is_none() {
             let fields = [

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::operations::job::{Job, JobKind, JobState, JobStatus, QueueId};
 use strowger_model::ports::{Rows, Table};
+use strowger_model::quality::store::reviews_of;
 use strowger_model::quality::{Contact, ReviewRow, ReviewState};
 use strowger_model::site::SummarySpec;
 use strowger_model::transcript::TranscriptRow;
@@ -19,7 +20,9 @@ impl Engine {
         match contact {
             Contact::Call(id) => {
                 let recording = call_recording(rows, id)?;
-                call_endpoint(site, &recording).filter(|_| TranscriptRow::read(rows, recording.id).is_some())
+                let is_transcribed =
+                    TranscriptRow::read(rows, recording.id).is_some_and(|row| !row.utterances.is_empty());
+                call_endpoint(site, &recording).filter(|_| is_transcribed)
             }
             Contact::Conversation(id) => conversation_endpoint(site, &self.load_conversation(rows, id)?),
             Contact::Training(_) => None,
@@ -51,6 +54,15 @@ impl Engine {
             endpoint.filter(|(_, spec)| spec.draft_reviews && review.state == ReviewState::Pending)
         {
             self.queue_summary_job(rows, &endpoint.clone(), Job::new(review.id, review.work.contact));
+        }
+    }
+
+    /// Queues the drafts of the reviews that were opened before their call had a transcript, as sampled ones are.
+    pub(crate) fn queue_deferred_review_drafts(&mut self, rows: &mut dyn Rows, contact: Contact) {
+        if self.summary_endpoint(rows, contact).is_some() {
+            for review in reviews_of(&*rows, contact) {
+                self.queue_review_draft(rows, &review);
+            }
         }
     }
 

@@ -5,6 +5,8 @@ use strowger_model::ids::{QueueName, RecordingId};
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::quality::Contact;
+use strowger_model::quality::scorecard::SamplingRule;
+use strowger_model::quality::store::reviews_of;
 use strowger_model::site::{RecordRule, SummarySpec, TranscriptionSpec};
 use strowger_model::transcript::card::mask_card_data;
 use strowger_model::transcript::phrase_match::{Phrase, TranscriptTokens, mask_digits};
@@ -14,6 +16,7 @@ use strowger_state::tables::calls::RECORDING;
 
 use crate::crm::erasure::{erasure_id, finish_erasure, request_erasure};
 use crate::harness::{World, site};
+use crate::quality::reviews::scorecard;
 
 /// Parses a dialogue in which the speaker alternates between customer and agent at each `|`.
 fn dialogue(text: &str) -> Vec<Utterance> {
@@ -74,6 +77,30 @@ fn transcripts_summaries_and_jobs_are_deleted_with_their_recordings() {
     world.advance(2 * DAY_MS);
     world.propose(Command::Tick);
     assert_eq!((counts(&world), summaries(&world)), ([0, 0], 0));
+}
+
+#[test]
+fn sampled_review_is_drafted_once_its_call_is_transcribed() {
+    let mut site = site();
+    site.queues.get_mut(&QueueName::from("support")).expect("the queue").record = Some(RecordRule::Always);
+    site.transcription.insert("stt".into(), TranscriptionSpec::default());
+    let summaries = SummarySpec { queues: ["support".into()].into(), draft_reviews: true, ..SummarySpec::default() };
+    site.summaries.insert("llm".into(), summaries);
+    site.quality.scorecards.insert("service".into(), scorecard());
+    site.quality.sampling.insert("all".into(), SamplingRule { scorecard: "service".into(), ..SamplingRule::default() });
+    let mut world = World::with_site(site);
+    world.register("1001", "desk", 3_600);
+    world.sign_in("amy");
+    let call = world.call("+4930555002", "4008");
+    world.agent_answers(call);
+    world.caller_hangs_up(call);
+    world.advance(60_000);
+    let (contact, review) = (Contact::Call(call), reviews_of(&world.replica.rows, Contact::Call(call))[0].id);
+    let drafted = SummaryChange::Drafted { endpoint: "llm".into(), model: "m".into(), review, ratings: Vec::new() };
+    assert_eq!(world.propose(Command::Summary(contact, drafted.clone())), Reply::Refused(Rejection::Stale));
+    let recording = world.cdr(call).recording.expect("the call is recorded");
+    finish(&mut world, recording, "Hello|Good morning");
+    assert_eq!(world.propose(Command::Summary(contact, drafted)), Reply::Done);
 }
 
 #[test]
