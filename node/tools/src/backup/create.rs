@@ -290,7 +290,10 @@ async fn request(
     token: &str,
     with_recordings: bool,
 ) -> Result<ureq::Body, OperatorError> {
-    let address = std::net::SocketAddr::new(config.listen.address, config.listen.api);
+    // A restricted node admits the admin token only over loopback.
+    let needs_loopback = config.admin.is_some() && !config.listen.address.is_loopback();
+    let ip = if needs_loopback { std::net::Ipv4Addr::LOCALHOST.into() } else { config.listen.address };
+    let address = std::net::SocketAddr::new(ip, config.listen.api);
     let scheme = if address.ip().is_loopback() { "http" } else { "https" };
     let roots: Vec<_> = identity.ca_bundle().into_iter().map(CertificateDer::from).collect();
     let agent = strowger_platform::http_client::agent(&roots);

@@ -45,4 +45,6 @@ fn administrators_need_loopback_or_a_client_certificate() {
     std::fs::write(host.path("reader.token"), cli(local, admin, &["token", "add", "--role", "reader"]).1)
         .expect("writable");
     assert_eq!(cli(remote, "reader.token", &["queue", "list"]).0, 0, "other roles need no certificate");
+    let (code, _, err) = host.run("strowgerd", &["backup", "--config", &file, "--to", &host.path("backup")]);
+    assert_eq!(code, 0, "{err}");
 }
