@@ -213,7 +213,7 @@ pub fn value<'v>(field: &str, value: &'v str) -> &'v str {
         ("state", "goes_on") => "in progress",
         ("state", "gone") => "erased",
         ("status", "set_aside") => "quarantined",
-        ("by" | "ended_by", "exchange") => "system",
+        ("by" | "ended_by" | "answered_by", "exchange") => "system",
         (_, "the exchange") => "cluster",
         _ => return value,
     };

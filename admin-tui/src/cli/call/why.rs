@@ -115,6 +115,8 @@ fn describe_end(record: &Value, segments: &[Value]) -> String {
     }
     let number = |field: &str| record[field].as_u64().unwrap_or_default();
     let status = cdr::status_text(record);
+    // A CANCEL, or normal clearing after the IVR or a queue had answered.
+    let has_hung_up = matches!((number("sip_status"), number("q850")), (487, _) | (200, 16));
     let mut offered_to: Vec<&str> = Vec::new();
     for segment in segments.iter().filter(|segment| segment["kind"] == "ring") {
         let party = segment["party"].as_str().unwrap_or_default();
@@ -134,10 +136,11 @@ fn describe_end(record: &Value, segments: &[Value]) -> String {
         ("no_answer", _) if number("sip_status") == 487 && record["callback"].is_string() => {
             "it was cancelled before the customer answered".to_owned()
         }
-        ("abandoned", None) if number("sip_status") == 487 => "the caller hung up".to_owned(),
-        ("abandoned", Some(ringing)) if number("sip_status") == 487 => {
+        ("abandoned", None) if has_hung_up => "the caller hung up".to_owned(),
+        ("abandoned", Some(ringing)) if has_hung_up => {
             format!("{ringing}, and the caller hung up before it was answered")
         }
+        ("abandoned", None) if number("sip_status") == 200 => "the caller was disconnected".to_owned(),
         (_, Some(ringing)) => format!("{ringing}, and ended with {status}"),
         (_, None) => format!("it was not connected ({status})"),
     }
@@ -181,6 +184,8 @@ mod tests {
                 record("abandoned", 487, json!([ring("1002"), ring("1003")])),
                 "it rang 1002, 1003, and the caller hung up before it was answered",
             ),
+            (json!({"disposition": "abandoned", "sip_status": 200, "q850": 16}), "the caller hung up"),
+            (json!({"disposition": "abandoned", "sip_status": 200, "q850": 31}), "the caller was disconnected"),
             (record("busy", 486, json!([ring("1002")])), "it rang 1002, and ended with 486 busy"),
             (record("rejected", 404, json!([])), "it was not connected (404 unknown number)"),
         ] {

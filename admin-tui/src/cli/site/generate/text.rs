@@ -127,7 +127,7 @@ fn render_main_number(plan: &Plan) -> String {
         None => (format!("queue:{queue}"), "# greeting = \"hello.wav\"\n"),
     };
     let hours = if is_office(plan) {
-        format!("hours = \"office\"\nclosed = \"mailbox:{queue}\"")
+        format!("hours = \"office\"\nafter_hours = \"mailbox:{queue}\"")
     } else {
         "# hours = \"office\"  # see below".to_owned()
     };

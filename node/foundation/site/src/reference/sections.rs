@@ -189,8 +189,7 @@ pub(super) fn build() -> Reference {
          - Voicemail is hidden until `voicemail_retention_days` expires.\n\
          - Forwarding, usage, provisioned phones, tokens, and webhook and report positions are inactive for 30 \
          days.\n\
-         - A queue's waiting callers are disconnected. They count as `abandoned`, with `q850` 31 and `sip_status` \
-         480 rather than 487.\n\n\
+         - A queue's waiting callers are disconnected. They count as `abandoned`, with `q850` 31 rather than 16.\n\n\
          `strowger site rollback` restores hidden and inactive data, and removed or replaced passwords. A name \
          that is added again inherits none of it. Only if you reapply the very file that you have just rolled back \
          do its extensions regain their passwords.\n\n\
