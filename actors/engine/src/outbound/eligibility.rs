@@ -178,6 +178,9 @@ impl Engine {
         if row.undoing().is_some_and(|import| task.import == Some(import.id)) {
             return Some(Verdict::Defer(soon, "its import is being undone"));
         }
+        if self.is_being_erased(site, task, person) {
+            return Some(Verdict::Defer(soon, "the person's data is being erased"));
+        }
         if matches!(method, ContactMethod::Text) {
             return None;
         }
@@ -189,6 +192,16 @@ impl Engine {
         let last_call = accounts.filter_map(|other| other.attempts.last()).map(|attempt| attempt.at).max()?;
         (last_call <= now && now.since(last_call) < limits::TASK_RETRY_MS).then(|| {
             Verdict::Defer(last_call.plus(limits::TASK_RETRY_MS), "the number was just called for another account")
+        })
+    }
+
+    /// An erasure may reach a task only after minutes, and would miss the CDR of a call that outlasts it.
+    fn is_being_erased(&self, site: &Site, task: &Task, person: &Person) -> bool {
+        let client = || site.client_of_campaign(site.campaign(&task.campaign)?).cloned();
+        let erasures = self.state.erasures.values().filter(|row| row.tenant == task.tenant);
+        erasures.filter_map(|row| row.subject.as_ref()).any(|subject| {
+            let has_number = person.numbers.iter().any(|number| subject.numbers.contains(number));
+            (has_number || subject.is_customer(person.customer.as_ref())) && subject.covers_client(client)
         })
     }
 

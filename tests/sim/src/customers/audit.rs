@@ -240,7 +240,9 @@ impl<'w> Audit<'w> {
         let is_dialled = |cdr: &&CdrRow| cdr.task.is_some() && !is_refundable(cdr) && cdr.legs.iter().any(is_trunk_leg);
         let dialled = self.cdrs.values().filter(is_dialled).count();
         if dialled != recorded {
-            return Err(format!("{recorded} attempts for {dialled} calls"));
+            let attempts = || self.tasks.iter().flat_map(|task| &task.attempts);
+            let missing = self.cdrs.values().filter(is_dialled).find(|cdr| attempts().all(|at| at.call != cdr.call));
+            return Err(format!("{recorded} attempts for {dialled} calls; none for {missing:?}"));
         }
         Ok(())
     }

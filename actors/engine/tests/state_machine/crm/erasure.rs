@@ -284,10 +284,15 @@ fn subject_is_not_dialled_during_erasure() {
     let mut world = tasks::world_with(|_, _| {});
     tasks::add(&mut world, LEE);
     let id = erasure_id(request_erasure(&mut world, None, Some(LEE)));
+    let assert_not_dialled = |world: &mut World| {
+        let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled: false };
+        assert!(matches!(expect_rejection(&tasks::change(world, next)), Rejection::NoTaskDue(_)));
+    };
+    assert_not_dialled(&mut world);
     erase_customer_record(&mut world, id);
-    let next = TaskChange::Next { agent: "amy".into(), campaign: None, is_auto_dialled: false };
-    let reply = tasks::change(&mut world, next);
-    assert!(matches!(expect_rejection(&reply), Rejection::NoTaskDue(_)));
+    assert_not_dialled(&mut world);
+    tasks::add(&mut world, LEE);
+    assert_not_dialled(&mut world);
 }
 
 #[test]
