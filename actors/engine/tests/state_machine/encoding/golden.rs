@@ -25,7 +25,7 @@ use crate::rows::Replica;
 /// Name suffixes of the enums whose variants are commands or subcommands.
 const COMMAND_ENUMS: [&str; 4] = ["Command::", "Action::", "Change::", "Observation::"];
 /// Enums with those suffixes that are row data, not commands.
-const ROW_ENUMS: [&str; 3] = ["ImportedChange::", "ManualAction::", "SweepAction::"];
+const ROW_ENUMS: [&str; 4] = ["ImportedChange::", "LeadChange::", "ManualAction::", "SweepAction::"];
 
 fn read(level: u32) -> io::Result<String> {
     let path = releases::golden_log(level);

@@ -2,7 +2,7 @@
 
 use strowger_model::call::Cause;
 use strowger_model::command::{
-    Action, LeadAction, LeadBatch, ListChange, ListExpiry, NewLead, Rejection, Reply, TaskChange,
+    Action, LeadAction, LeadBatch, ListChange, ListExpiry, NewLead, Rejection, Reply, TaskChange, TaskReply,
 };
 use strowger_model::crm::Profile;
 use strowger_model::ids::{CallId, TaskId};
@@ -216,4 +216,6 @@ fn finished_lead_is_not_added_again_unless_recycled() {
     let reply = change(&mut world, TaskChange::AddUnlessFinished(request.clone()));
     assert!(expect_rejection(&reply).to_string().contains("is finished"), "{reply:?}");
     assert!(matches!(change(&mut world, TaskChange::Add(request)), Reply::Task(_)));
+    let other = change(&mut world, TaskChange::AddUnlessFinished(new_task(&number(2).to_string())));
+    assert!(matches!(other, Reply::Task(TaskReply::Created { is_new: true, .. })), "{other:?}");
 }

@@ -5,8 +5,8 @@ use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_model::security::access::{Role, TokenSpec};
 use strowger_model::security::user::{
-    Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS, SESSIONS_MAX,
-    UserChange, UserRow,
+    Credential, DirectoryEntry, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS,
+    SESSIONS_MAX, UserChange, UserRow,
 };
 use strowger_model::site::{ClientSpec, Site};
 
@@ -141,6 +141,22 @@ fn logout_and_password_change_end_sessions_but_failed_login_does_not() {
         assert_eq!(change(&mut world, next), Reply::Done);
         assert_eq!(sessions(&world), remaining);
     }
+}
+
+#[test]
+fn directory_user_gets_a_leavers_agent_only_once_it_is_recreated() {
+    let mut world = world();
+    let entry = DirectoryEntry { user_name: "amy@example.com".to_owned(), external_id: Some("e1".to_owned()) };
+    assert_eq!(change(&mut world, UserChange::Directory(entry)), Reply::Done);
+    let UserRow { access, directory, .. } = user(&world);
+    let namesake = Command::UserAdd(Box::new(NewUser { access, agent_number: None, directory }));
+    change(&mut world, UserChange::Remove);
+    assert!(matches!(world.propose(namesake.clone()), Reply::Refused(Rejection::Conflict(_))));
+    let mut reduced = site();
+    reduced.agents.clear();
+    world.apply_site(reduced, 1);
+    world.apply_site(site(), 2);
+    assert_eq!(world.propose(namesake), Reply::Done);
 }
 
 #[test]
