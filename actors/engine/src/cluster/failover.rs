@@ -76,10 +76,12 @@ impl Engine {
         let call = self.state.calls.get(&id).filter(survives)?;
         let row = self.state.addresses.get(&call.address);
         let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
-        anchor.or_else(|| {
-            let changes_address = self.changes_address_on_failover(call);
-            changes_address.then(|| self.address_on_other_node(id, call.owner))?
-        })
+        if anchor.is_some() || !self.changes_address_on_failover(call) {
+            return anchor;
+        }
+        // The call has lost its address, so a draining node or another address of its owner is better than none.
+        let on_any_node = || self.address_on_other_node(id, NodeId::default()).filter(|_| self.has_level(4));
+        self.address_on_other_node(id, call.owner).or_else(on_any_node)
     }
 
     fn move_call(&mut self, id: CallId, anchor: Anchor) {

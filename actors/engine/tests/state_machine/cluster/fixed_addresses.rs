@@ -74,6 +74,28 @@ fn calls_can_fail_over_to_a_drained_node() {
 }
 
 #[test]
+fn drained_calls_survive_when_their_new_address_is_barred() {
+    let (mut world, calls, _) = busy_cluster();
+    world.propose(Command::RaiseLevel { level: FEATURE_LEVEL });
+    use_reinvite_failover(&mut world);
+    let held_by = |node| world.state(|state| state.addresses.keys_if(|_, row| row.holder == Some(NodeId(node)))[0]);
+    let [drained, lost] = [2, 3].map(held_by);
+    world.bar_address(drained, &[1, 3]);
+    world.bar_address(lost, &[2]);
+    // Node 1 is given the dead node's address, and has yet to report that its machine lacks it.
+    world.node_down(3, 1);
+    assert_eq!(world.act(Action::Drain { node: NodeId(2), on: true }), Reply::Done);
+    let at_risk = Vec::from_iter(calls.into_iter().filter(|call| world.row(*call).address == lost));
+    assert!(!at_risk.is_empty());
+    world.bar_address(lost, &[1]);
+    for call in at_risk {
+        assert!(world.is_live(call), "{:?}", world.cdrs());
+        assert_eq!(world.state(|state| state.holder(state.calls[&call].address)), Some(NodeId(1)));
+    }
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
+}
+
+#[test]
 fn calls_fail_over_to_the_survivors_addresses() {
     let (mut world, calls, other) = busy_cluster();
     use_reinvite_failover(&mut world);

@@ -126,14 +126,13 @@ impl Checks {
             if count("offered") != sum {
                 self.failures.push(format!("stats do not add up: {row}"));
             }
-            if count("node_lost") > 0 {
-                self.failures.push(format!("callers were lost with their node: {row}"));
-            }
-            for name in ["offered", "answered", "abandoned"] {
+            for name in ["offered", "answered", "abandoned", "node_lost"] {
                 let key = format!("{} {} {name}", row["queue"], row["name"]);
                 let before = self.stats.insert(key, count(name)).unwrap_or(0);
                 if count(name) < before {
                     self.failures.push(format!("{name} decreased from {before}: {row}"));
+                } else if name == "node_lost" && count(name) > before {
+                    self.failures.push(format!("callers were lost with their node: {row}"));
                 }
             }
         }
