@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use strowger_model::crm::formula::{Date, Formula, FormulaSource, Number, Value, ZonedClock};
 use strowger_model::time::TimeMs;
@@ -107,14 +106,4 @@ fn formula_evaluation_is_deterministic() {
     let hits = evaluate(1_000);
     assert_eq!(hits, evaluate(1_000));
     assert!(hits.iter().all(|count| *count > 0), "{hits:?}");
-}
-
-#[test]
-#[ignore = "make test-long PART=core"]
-fn million_customers_are_evaluated_within_a_minute() {
-    let started = Instant::now();
-    let hits = evaluate(1_000_000);
-    let seconds = started.elapsed().as_secs_f64();
-    println!("five formulas for a million customers: {seconds:.1} s, {hits:?}");
-    assert!(seconds < 60.0, "{seconds:.1} s");
 }

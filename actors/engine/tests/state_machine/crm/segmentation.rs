@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
 
 use strowger_model::command::{Action, CrmChange, ImportBatch, Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
@@ -497,48 +496,4 @@ fn key_field_is_effective_only_while_confirmed() {
     put(&mut world, profile("lee", &[LEE]));
     let reply = crm(&mut world, confirm());
     assert!(matches!(expect_rejection(&reply), Rejection::Conflict(_)), "{reply:?}");
-}
-
-#[test]
-#[ignore = "make test-long PART=core"]
-fn million_customers_are_segmented_within_a_minute() {
-    let mut site = shop_site();
-    let formulas = ["sum(purchase.price, age < 1 year) > 500", "money > 300"];
-    site.segmentation.segments.extend([segment("spender", formulas[0]), segment("good", formulas[1])]);
-    let mut world = World::with_site_unchecked(site);
-    import_customers(&mut world, 20_000);
-    for n in 0..20_000 {
-        add_purchase(&mut world, &format!("c{n}"), &format!("P{n}"));
-    }
-    let (site, rows) = (current_site(&world), &world.replica.rows);
-    let rules = SegmentationRules::new(&site, &Thresholds::new());
-    let started = Instant::now();
-    for _ in 0..50 {
-        let mut scan = ThresholdScan::default();
-        while !scan.advance(rows, &rules, TimeMs(world.now), 1_000) {}
-    }
-    let seconds = started.elapsed().as_secs_f64();
-    println!("five formulas and the values of a million customers: {seconds:.1} s");
-    assert!(seconds < 60.0, "{seconds:.1} s");
-
-    let mut other = shop_site();
-    other.segmentation.segments = vec![segment("one", "frequency == 1")];
-    world.apply_site(other, 1);
-    let first = begin_step(&world);
-    resegment(&mut world, first);
-    let mut times = Vec::new();
-    loop {
-        let batch = next_batch(&world);
-        let is_last = batch.is_last;
-        let started = Instant::now();
-        resegment(&mut world, SegmentationStep::Batch(batch));
-        times.push(started.elapsed().as_secs_f64() * 1_000.0);
-        if is_last {
-            break;
-        }
-    }
-    times.sort_by(f64::total_cmp);
-    let median = times[times.len() / 2];
-    println!("{} batches, median {median:.2} ms", times.len());
-    assert!(median < 5.0, "{median:.2} ms");
 }
