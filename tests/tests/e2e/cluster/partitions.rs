@@ -380,7 +380,7 @@ fn assert_serving(cluster: &NetnsCluster, min: usize, what: &str) {
         let call = guest.call(service(*number), "4008");
         let answered = call.answered(Duration::from_secs(2));
         call.hang_up();
-        let view = call.ended(DEADLINE).expect("the call gets a final response");
+        let view = call.ended(DEADLINE).unwrap_or_else(|| panic!("no final response from {number}: {:?}", call.view()));
         assert!(answered || view.status == Some(503) || view.status == Some(487), "{view:?}");
         answered
     };

@@ -58,7 +58,8 @@ fn floor_is_healthy_and_its_calls_survive_each_kill() {
         cluster.command_list(&["customer", "erasures"]).pop().filter(|_| is_busy)
     });
     for _ in 0..2 {
-        let killed = cluster.control("kill");
+        let is_recovering = |reply: &Value| reply["error"].as_str().is_some_and(|error| error.contains("recovering"));
+        let killed = eventually(DEADLINE, "a kill", || Some(cluster.control("kill")).filter(|it| !is_recovering(it)));
         assert!(killed["calls"].as_u64() > Some(0) && killed["gap_ms"].as_u64() > Some(0), "{killed}");
         assert_eq!(killed["survived"], killed["calls"]);
         assert_eq!(cluster.control("status")["down"], json!([killed["node"]]));
