@@ -15,27 +15,27 @@ from pathlib import Path
 from typing import TypedDict
 
 RESULTS = Path("packaging/release-checks.json")
-# No check depends on these, so documenting and sealing a release repeat none. `make test` covers
-# the manual's examples and the sealed files.
+# A pass is evidence about the product, so changing tests or documentation, or sealing a release,
+# repeats no check. `make test` covers the manual's examples and the sealed files.
 IGNORED = (
     "*.md",
     "docs/images",
-    "tests/benches",
-    "*/level-[0-9]*",
-    "*/golden-[0-9]*",
-    "tests/tests/e2e/compat/releases*",
+    "tests",
+    "*/tests/*",
+    "packaging/dev",
     "packaging/releases.toml",
     RESULTS,
 )
 # Hashed without the version's `-dev`.
 VERSIONED = ("Cargo.toml", "Cargo.lock")
+# These parts run no daemon, and depend only on STATE_MACHINE.
+SIMULATED_PARTS = ("core", "sim", "sim-bugs")
+STATE_MACHINE = ("actors", "cluster", "rust-toolchain.toml", *VERSIONED)
 DEBUG_PARTS = ("crates", "scenarios", "failover", "providers", "browser", "interop")
 # Those without a release build come first, so that their failures show early.
 CHECKS: dict[str, str] = {
     "licenses": "check PART=licenses",
-    **{
-        part: f"test-long PART={part}" for part in (*DEBUG_PARTS, "core", "sim", "sim-bugs", "load")
-    },
+    **{part: f"test-long PART={part}" for part in (*DEBUG_PARTS, *SIMULATED_PARTS, "load")},
     "chaos": "chaos",
     "soak": "test-long PART=soak MINUTES=30",
     **{f"upgrade-{commit}": f"upgrade FROM={commit}" for commit in ("f97a28fe", "e448b38f")},
@@ -52,19 +52,20 @@ class Result(TypedDict):
     minutes: int
 
 
-def git(*arguments: str) -> bytes:
-    """Runs git on the files that the checks depend on."""
+def git(check: str, *arguments: str) -> bytes:
+    """Runs git on the files that a check depends on."""
+    paths = STATE_MACHINE if check in SIMULATED_PARTS else (".",)
     return subprocess.check_output(
-        ["git", *arguments, "--", ".", *(f":!{path}" for path in IGNORED)]
+        ["git", *arguments, "--", *paths, *(f":!{path}" for path in IGNORED)]
     )
 
 
-def sources() -> str:
-    """A hash of the committed sources."""
-    if changes := git("status", "--porcelain"):
+def sources(check: str) -> str:
+    """A hash of the committed sources that a check depends on."""
+    if changes := git(check, "status", "--porcelain"):
         sys.exit(f"release checks: commit these changes first:\n{changes.decode()}")
     digest = hashlib.sha256()
-    for entry in git("ls-files", "--stage").splitlines():
+    for entry in git(check, "ls-files", "--stage").splitlines():
         name = entry.partition(b"\t")[2].decode()
         is_versioned = name in VERSIONED
         digest.update(Path(name).read_bytes().replace(b'-dev"', b'"') if is_versioned else entry)
@@ -84,22 +85,21 @@ def main(selected: list[str]) -> int:
     """Returns 0 if the selected checks have passed."""
     if unknown := [name for name in selected if name not in CHECKS]:
         sys.exit(f"release checks: no check is named {unknown[0]}; use {' '.join(CHECKS)}")
-    current = sources()
+    current = {name: sources(name) for name in CHECKS}
     results: dict[str, Result] = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
     environment = {name: value for name, value in os.environ.items() if name not in OVERRIDES}
     for name in selected:
-        if status(results.get(name), current) == "passed":
+        if status(results.get(name), current[name]) == "passed":
             continue
         print(f"release checks: make {CHECKS[name]}", flush=True)
         started = time.monotonic()
         code = subprocess.run(
             ["make", *CHECKS[name].split()], env=environment, check=False
         ).returncode
-        if sources() != current:
+        if sources(name) != current[name]:
             sys.exit(f"release checks: the sources changed during {name}; run it again")
-        results[name] = Result(
-            sources=current, passed=code == 0, minutes=round((time.monotonic() - started) / 60)
-        )
+        elapsed = round((time.monotonic() - started) / 60)
+        results[name] = Result(sources=current[name], passed=code == 0, minutes=elapsed)
         partial = RESULTS.with_suffix(".part")
         partial.write_text(json.dumps(results, indent=2, sort_keys=True) + "\n")
         partial.replace(RESULTS)
@@ -107,8 +107,8 @@ def main(selected: list[str]) -> int:
     for name, command in CHECKS.items():
         result = results.get(name)
         minutes = result["minutes"] if result else "-"
-        print(f"{name:18}{status(result, current):10}{minutes:>7}  make {command}")
-    return int(any(status(results.get(name), current) != "passed" for name in selected))
+        print(f"{name:18}{status(result, current[name]):10}{minutes:>7}  make {command}")
+    return int(any(status(results.get(name), current[name]) != "passed" for name in selected))
 
 
 if __name__ == "__main__":

@@ -27,18 +27,22 @@ fn only_failed_or_outdated_checks_run_again() {
         assert!(!ran.contains("inherited"), "{ran}");
         (code, ran.lines().count(), table.matches(" passed ").count())
     };
-    fs::create_dir(root.path().join("packaging")).expect("writable");
+    for directory in ["packaging", "actors/tests"] {
+        fs::create_dir_all(root.path().join(directory)).expect("writable");
+    }
     commit("Makefile", MAKEFILE);
     commit("Cargo.toml", "version = \"1.0.0-dev\"");
     write(".git/break-chaos", "");
     assert_eq!(check(), (1, 15, 14));
     fs::remove_file(root.path().join(".git/break-chaos")).expect("removable");
     commit("packaging/README.md", "Documentation");
-    commit("packaging/level-9.txt", "program 1.0.0");
+    commit("actors/tests/level-9.txt", "program 1.0.0");
     commit("Cargo.toml", "version = \"1.0.0\"");
     assert_eq!(check(), (0, 1, 15));
     write("main.rs", "");
     assert_eq!(check(), (1, 0, 0), "uncommitted code is refused");
     commit("main.rs", "");
+    assert_eq!(check(), (0, 12, 15), "the state machine is unchanged");
+    commit("actors/lib.rs", "");
     assert_eq!(check(), (0, 15, 15));
 }
