@@ -54,9 +54,31 @@ impl RegistrationFault {
 /// An address, and the extension that fails there; `None` for a TLS handshake, which precedes any SIP message.
 type Phone = (IpAddr, Option<Extension>);
 
-/// The failing phones, each with the time of its last attempt and the extensions whose registration clears its alarm.
 #[derive(Default)]
-pub struct FailingPhones(Mutex<BTreeMap<Phone, (TimeMs, BTreeSet<Extension>)>>);
+pub struct FailingPhones {
+    /// The time of each phone's last attempt, and the extensions whose registration clears its alarm.
+    phones: Mutex<BTreeMap<Phone, (TimeMs, BTreeSet<Extension>)>>,
+    tls_sampler: Mutex<TlsSampler>,
+}
+
+/// Selects the failed handshakes to diagnose. A diagnosis scans all registrations, so in a registration storm it would
+/// make more handshakes time out.
+#[derive(Default)]
+struct TlsSampler {
+    second: u64,
+    /// The sources diagnosed in that second, and whether the failure had a reason.
+    seen: BTreeSet<(IpAddr, bool)>,
+}
+
+impl TlsSampler {
+    fn admit(&mut self, now: TimeMs, source: IpAddr, has_reason: bool) -> bool {
+        let second = now.0 / 1_000;
+        if second != self.second {
+            *self = Self { second, ..Self::default() };
+        }
+        self.seen.len() < PHONES_MAX && self.seen.insert((source, has_reason))
+    }
+}
 
 fn alarm_key((source, extension): &Phone) -> String {
     extension.as_ref().map_or_else(|| source.to_string(), |extension| format!("{extension} at {source}"))
@@ -64,7 +86,7 @@ fn alarm_key((source, extension): &Phone) -> String {
 
 impl FailingPhones {
     fn raise(&self, alarms: &NodeAlarms, phone: Phone, extensions: BTreeSet<Extension>, (what, next): (String, &str)) {
-        let mut phones = self.0.lock();
+        let mut phones = self.phones.lock();
         if phones.len() < PHONES_MAX || phones.contains_key(&phone) {
             alarms.warning(code::PHONE_FAILING, alarm_key(&phone), what, next);
             phones.insert(phone, (wall(), extensions));
@@ -72,7 +94,7 @@ impl FailingPhones {
     }
 
     fn clear_if(&self, alarms: &NodeAlarms, predicate: impl Fn(IpAddr, TimeMs, &BTreeSet<Extension>) -> bool) {
-        self.0.lock().retain(|phone, (at, extensions)| {
+        self.phones.lock().retain(|phone, (at, extensions)| {
             let is_cleared = predicate(phone.0, *at, extensions);
             if is_cleared {
                 alarms.clear(code::PHONE_FAILING, &alarm_key(phone));
@@ -114,7 +136,8 @@ pub(crate) fn on_rejected(shared: &Shared, source: IpAddr, extension: &Extension
 /// where a provisioned phone is unregistered.
 pub(crate) fn on_tls_failure(shared: &Shared, source: IpAddr, reason: Option<String>) {
     let source = source.to_canonical();
-    if !shared.unknown_extensions.is_known_source(source) {
+    let is_sampled = || shared.failing_phones.tls_sampler.lock().admit(wall(), source, reason.is_some());
+    if !shared.unknown_extensions.is_known_source(source) || !is_sampled() {
         return;
     }
     let suspects = suspects_at(&shared.state.read(), source);
@@ -154,4 +177,19 @@ fn suspects_at(state: &State, source: IpAddr) -> BTreeMap<Extension, Option<Stri
         }
     }
     suspects
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn storm_of_failed_handshakes_is_sampled() {
+        let mut sampler = TlsSampler::default();
+        let mut admitted = |ms: u64, hosts: u8| {
+            let sources = (0..hosts).cycle().take(1_000).map(|host| IpAddr::from([192, 0, 2, host]));
+            sources.filter(|source| sampler.admit(TimeMs(ms), *source, false)).count()
+        };
+        assert_eq!([admitted(0, 1), admitted(999, 1), admitted(1_000, 200)], [1, 0, PHONES_MAX]);
+    }
 }
