@@ -17,7 +17,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, NamedGroup, RootCertStore};
 
 use crate::phone::Login;
 use crate::phone::message::{Algorithm, Message, authorization};
@@ -98,7 +98,10 @@ fn connector(ca_file: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     let certificate = CertificateDer::from_pem_file(ca_file).expect("readable CA certificate");
     roots.add(certificate).expect("valid CA certificate");
-    let config = ClientConfig::builder_with_provider(Arc::new(strowger_types::tls_provider!()))
+    // Phones built on OpenSSL offer X25519 first. rustls would offer P-384, which costs both sides many times more.
+    let mut provider = strowger_types::tls_provider!();
+    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
+    let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .expect("supported TLS versions")
         .with_root_certificates(roots)
