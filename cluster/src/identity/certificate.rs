@@ -68,10 +68,15 @@ pub fn expires_ms(certificate: &[u8]) -> Option<u64> {
     (end < NO_EXPIRY.end).then_some(end * 1_000)
 }
 
+/// P-256, because rcgen's default of P-384 makes each TLS handshake many times as expensive.
+fn generate_key() -> Result<KeyPair, IdentityError> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(certificate_error)
+}
+
 /// Generates a CA that expires `days` after `now_ms`. It is valid from 1970, for clients whose clock is behind.
 /// `version` makes its subject unique, because many trust stores hold one certificate per subject.
 pub fn generate_ca(cluster: ClusterId, name: &str, version: u64, now_ms: u64, days: u32) -> Result<Ca, IdentityError> {
-    let key = KeyPair::generate().map_err(certificate_error)?;
+    let key = generate_key()?;
     let mut params = CertificateParams::default();
     set_validity(&mut params, &(0..now_ms / 1_000 + u64::from(days) * 86_400));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -87,7 +92,7 @@ pub struct NodeKey(KeyPair);
 
 impl NodeKey {
     pub fn generate() -> Result<Self, IdentityError> {
-        KeyPair::generate().map(Self).map_err(certificate_error)
+        generate_key().map(Self)
     }
 
     /// A CSR (DER). The signer ignores the name in it.
@@ -160,6 +165,11 @@ mod tests {
     use x509_parser::time::ASN1Time;
 
     use super::*;
+
+    #[test]
+    fn keys_are_p256() {
+        assert_eq!(NodeKey::generate().expect("a key").0.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+    }
 
     #[test]
     fn member_certificates_never_expire() {

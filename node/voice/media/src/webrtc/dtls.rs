@@ -29,7 +29,8 @@ struct Identity {
 
 impl Identity {
     fn new() -> Option<Self> {
-        let key = rcgen::KeyPair::generate().ok()?;
+        // Every WebRTC endpoint must support P-256 (RFC 8827 §6.5).
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).ok()?;
         let mut params = rcgen::CertificateParams::default();
         let name = &mut params.distinguished_name;
         name.push(rcgen::DnType::CommonName, "strowger");
