@@ -273,6 +273,14 @@ impl Browser {
         self.type_text(text);
     }
 
+    /// Waits until a dialog's field has the focus, which takes a frame. Selects its text, and returns it.
+    pub fn select_dialog_field(&mut self) -> String {
+        let script =
+            "((field) => field && (field.select(), field.value))(document.querySelector('dialog input:focus'))";
+        let text = poll_until(DEADLINE, || self.eval(script).as_str().map(str::to_owned));
+        text.unwrap_or_else(|| panic!("no dialog field has the focus:\n{}", self.text()))
+    }
+
     /// Fails on serious or critical axe-core violations. Saves `NAME.png` if `STROWGER_SCREENSHOTS` names a directory.
     pub fn assert_accessible(&mut self, name: &str) {
         if let Some(directory) = std::env::var_os("STROWGER_SCREENSHOTS") {

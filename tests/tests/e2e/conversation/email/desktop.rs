@@ -25,8 +25,7 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     page.wait_for_text_in(DEADLINE, "#transcript .error", "No such user");
 
     page.click("#do-compose");
-    assert_eq!(page.eval("document.activeElement.value"), "rejected@example.org");
-    page.eval("document.activeElement.select()");
+    assert_eq!(page.select_dialog_field(), "rejected@example.org");
     page.type_text("anna@example.org");
     page.fill("#compose-subject", "Your order");
     page.fill("#compose-text", "It has shipped");

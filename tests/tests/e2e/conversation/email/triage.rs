@@ -98,7 +98,7 @@ impl Shift {
         self.page.type_text("@example.org");
         self.page.click("#send");
         self.page.click("#transcript .correct");
-        self.page.eval("document.activeElement.select()");
+        self.page.select_dialog_field();
         self.page.type_text("carol@example.org");
         self.page.click("#submit");
         let expected = json!([["bob@example.org", "dan@example.org"], ["carol@example.org"]]);
