@@ -10,9 +10,10 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 RESULTS = Path("packaging/release-checks.json")
 # A pass is evidence about the product, so changing tests or documentation, or sealing a release,
@@ -50,6 +51,7 @@ class Result(TypedDict):
     sources: str
     passed: bool
     minutes: int
+    failed_tests: NotRequired[list[str]]
 
 
 def git(check: str, *arguments: str) -> bytes:
@@ -81,25 +83,35 @@ def status(result: Result | None, current: str) -> str:
     return "passed" if result["passed"] else "FAILED"
 
 
+def run(check: str, current: str) -> Result:
+    """Runs a check. The result names the failed tests, because the output stays on this machine."""
+    environment = {name: value for name, value in os.environ.items() if name not in OVERRIDES}
+    started = time.monotonic()
+    with tempfile.NamedTemporaryFile("r", encoding="utf-8") as summary:
+        environment["STROWGER_TEST_SUMMARY"] = summary.name
+        command = ["make", *CHECKS[check].split()]
+        code = subprocess.run(command, env=environment, check=False).returncode
+        failed = [line.split()[1] for line in summary if line.startswith("FAILED ")]
+    minutes = round((time.monotonic() - started) / 60)
+    result = Result(sources=current, passed=code == 0, minutes=minutes)
+    if failed:
+        result["failed_tests"] = failed
+    return result
+
+
 def main(selected: list[str]) -> int:
     """Returns 0 if the selected checks have passed."""
     if unknown := [name for name in selected if name not in CHECKS]:
         sys.exit(f"release checks: no check is named {unknown[0]}; use {' '.join(CHECKS)}")
     current = {name: sources(name) for name in CHECKS}
     results: dict[str, Result] = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
-    environment = {name: value for name, value in os.environ.items() if name not in OVERRIDES}
     for name in selected:
         if status(results.get(name), current[name]) == "passed":
             continue
         print(f"release checks: make {CHECKS[name]}", flush=True)
-        started = time.monotonic()
-        code = subprocess.run(
-            ["make", *CHECKS[name].split()], env=environment, check=False
-        ).returncode
+        results[name] = run(name, current[name])
         if sources(name) != current[name]:
             sys.exit(f"release checks: the sources changed during {name}; run it again")
-        elapsed = round((time.monotonic() - started) / 60)
-        results[name] = Result(sources=current[name], passed=code == 0, minutes=elapsed)
         partial = RESULTS.with_suffix(".part")
         partial.write_text(json.dumps(results, indent=2, sort_keys=True) + "\n")
         partial.replace(RESULTS)
@@ -108,6 +120,8 @@ def main(selected: list[str]) -> int:
         result = results.get(name)
         minutes = result["minutes"] if result else "-"
         print(f"{name:18}{status(result, current[name]):10}{minutes:>7}  make {command}")
+        for test in result.get("failed_tests", []) if result else []:
+            print(f"  {test}")
     return int(any(status(results.get(name), current[name]) != "passed" for name in selected))
 
 

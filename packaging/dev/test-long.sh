@@ -8,9 +8,11 @@ only=$1
 shift
 
 commands=$(packaging/dev/run_tests.py --commands --only "$only")
-STROWGER_TEST_SUMMARY=$(mktemp)
-export STROWGER_TEST_SUMMARY
-trap 'rm -f "$STROWGER_TEST_SUMMARY"' EXIT
+if [ -z "${STROWGER_TEST_SUMMARY:-}" ]; then
+    STROWGER_TEST_SUMMARY=$(mktemp)
+    export STROWGER_TEST_SUMMARY
+    trap 'rm -f "$STROWGER_TEST_SUMMARY"' EXIT
+fi
 
 status=0
 for part in "$@"; do

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use strowger_tests::binaries::{repository, run};
 
-const MAKEFILE: &str =
-    "check test-long chaos upgrade:\n\t@echo $@ $(PART)$(ONLY) >> .git/ran\n\t@test ! -e .git/break-$@\n";
+const MAKEFILE: &str = "check test-long chaos upgrade:\n\t@echo $@ $(PART)$(ONLY) >> .git/ran\n\
+    \t@test ! -e .git/break-$@ || ! echo FAILED broken::test >> $$STROWGER_TEST_SUMMARY\n";
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
@@ -25,6 +25,7 @@ fn only_failed_or_outdated_checks_run_again() {
         let (code, table, _) = run(command.env("ONLY", "inherited").current_dir(&root));
         let ran = fs::read_to_string(root.path().join(".git/ran")).expect("readable");
         assert!(!ran.contains("inherited"), "{ran}");
+        assert_eq!(table.contains("make chaos\n  broken::test\n"), root.path().join(".git/break-chaos").exists());
         (code, ran.lines().count(), table.matches(" passed ").count())
     };
     for directory in ["packaging", "actors/tests"] {
