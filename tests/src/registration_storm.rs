@@ -3,8 +3,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -15,9 +15,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::crypto::{ActiveKeyExchange, SharedSecret, SupportedKxGroup};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, NamedGroup, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, Error as TlsError, NamedGroup, RootCertStore};
 
 use crate::phone::Login;
 use crate::phone::message::{Algorithm, Message, authorization};
@@ -98,15 +99,53 @@ fn connector(ca_file: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     let certificate = CertificateDer::from_pem_file(ca_file).expect("readable CA certificate");
     roots.add(certificate).expect("valid CA certificate");
-    // Phones built on OpenSSL offer X25519 first. rustls would offer P-384, which costs both sides many times more.
+    // Like phones built on OpenSSL, offer X25519 first. The PBX then asks for P-384 in a HelloRetryRequest.
     let mut provider = strowger_types::tls_provider!();
-    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
+    provider.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
+    provider.kx_groups.push(&TrivialP384);
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .expect("supported TLS versions")
         .with_root_certificates(roots)
         .with_no_client_auth();
     TlsConnector::from(Arc::new(config))
+}
+
+/// P-384 key exchange with the private key 1. It costs the PBX as much as any other key, and the phones nothing: real
+/// ones have their own CPUs, whereas these share the PBX's.
+#[derive(Debug)]
+struct TrivialP384;
+
+/// The curve's base point, uncompressed (SEC 2 §2.5.1).
+static P384_GENERATOR: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let x = "aa87ca22be8b05378eb1c71ef320ad746e1d3b628ba79b9859f741e082542a385502f25dbf55296c3a545e3872760ab7";
+    let y = "3617de4a96262c6f5d9e98bf9292dc29f8f41dbd289a147ce9da3113b5f0b8c00a60b1ce1d7e819d7a431d7c90ea0e5f";
+    hex::decode(format!("04{x}{y}")).expect("hexadecimal")
+});
+
+impl SupportedKxGroup for TrivialP384 {
+    fn start(&self) -> Result<Box<dyn ActiveKeyExchange>, TlsError> {
+        Ok(Box::new(Self))
+    }
+
+    fn name(&self) -> NamedGroup {
+        NamedGroup::secp384r1
+    }
+}
+
+impl ActiveKeyExchange for TrivialP384 {
+    /// The shared secret is the x coordinate of the PBX's own public key.
+    fn complete(self: Box<Self>, peer_key: &[u8]) -> Result<SharedSecret, TlsError> {
+        Ok(peer_key[1..49].into())
+    }
+
+    fn pub_key(&self) -> &[u8] {
+        &P384_GENERATOR
+    }
+
+    fn group(&self) -> NamedGroup {
+        self.name()
+    }
 }
 
 /// Retries until registered. Returns the connection and the number of 503 responses.
