@@ -81,9 +81,9 @@ pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(4);
 /// An outbound connection is closed if sent data stays unacknowledged for this long; the next message reconnects.
 /// Otherwise a restarted peer is only reached at the next TCP retransmission, up to two minutes later.
 pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for an inbound TLS handshake, and again for the WebSocket upgrade. A slow phone takes a second.
+/// A peer's time for an inbound TLS handshake, and again for the WebSocket upgrade. A slow phone takes a second.
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(8);
-/// TLS handshakes processed before yielding to other tasks. The rest wait, for at most [`HANDSHAKE_TIME_MAX`].
+/// TLS handshakes processed before yielding to other tasks. A new one waits for at most [`HANDSHAKE_TIME_MAX`].
 pub const CONCURRENT_HANDSHAKES_MAX: usize = 4;
 /// Idle time after which a browser is pinged. Intermediate proxies close connections after a minute of inactivity.
 pub const BROWSER_PING: Duration = Duration::from_secs(25);

@@ -231,9 +231,7 @@ async fn handle_inbound_tls(
     // A certificate request would make browsers prompt the user.
     let expected = if flow.protocol.is_websocket() { Vec::new() } else { handler.tls_clients_at(flow.remote) };
     let accepting = tls::accept(&acceptor, &expected, stream);
-    let accepting = transport.tcp.handshakes.run(accepting);
-    let handshake = tokio::time::timeout(limits::HANDSHAKE_TIME_MAX, accepting).await;
-    let stream = match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+    let stream = match transport.tcp.handshakes.run(limits::HANDSHAKE_TIME_MAX, accepting).await {
         Ok(stream) => stream,
         Err(error) => {
             transport.stats.count_dropped(DropReason::HandshakeFailed);
