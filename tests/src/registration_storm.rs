@@ -159,7 +159,7 @@ async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnec
                     rejections += 1;
                     after
                 }
-                Err(Retry::Disconnected) => T1,
+                Err(Retry::Disconnected | Retry::StaleNonce) => T1,
             },
             None => T1,
         };
@@ -173,6 +173,8 @@ enum Retry {
     After(Duration),
     /// The connection was lost.
     Disconnected,
+    /// The password was right, but not the nonce (RFC 7616 §3.3). Among thousands in one second, two can collide.
+    StaleNonce,
 }
 
 impl Connection {
@@ -211,14 +213,16 @@ impl Connection {
             }
             None => first,
         };
+        let challenge = response.header("WWW-Authenticate").unwrap_or_default();
         match response.status() {
             Some(200) => Ok(()),
+            Some(401) if challenge.contains("stale=true") => Err(Retry::StaleNonce),
             Some(503) => {
                 let after = response.header("Retry-After");
                 let after = after.and_then(|text| text.trim().parse().ok());
                 Err(Retry::After(Duration::from_secs(after.unwrap_or(1))))
             }
-            _ => panic!("{} got {}", login.name, response.start_line),
+            _ => panic!("{} got {} {challenge}", login.name, response.start_line),
         }
     }
 
