@@ -31,10 +31,7 @@ impl Disk {
 
     /// Fills the disk completely. Call it repeatedly, since the store sometimes frees space.
     pub fn fill(&self) {
-        let mut options = File::options();
-        let file = options.create(true).append(true).open(self.0.join("ballast"));
-        let mut file = file.expect("the ballast file opens");
-        let filled = std::io::copy(&mut std::io::repeat(0), &mut file);
+        let filled = std::io::copy(&mut std::io::repeat(0), &mut self.ballast());
         assert!(filled.is_err(), "the disk fills up");
     }
 
@@ -43,9 +40,12 @@ impl Disk {
         let stats = nix::sys::statvfs::statvfs(&self.0).expect("mounted");
         let free = stats.blocks_available() * stats.fragment_size();
         let ballast = free.saturating_sub(megabytes << 20);
-        let zeros = std::io::Read::take(std::io::repeat(0), ballast);
-        let mut file = File::create(self.0.join("ballast")).expect("the ballast file is created");
-        std::io::copy(&mut { zeros }, &mut file).expect("enough free space");
+        let mut zeros = std::io::Read::take(std::io::repeat(0), ballast);
+        std::io::copy(&mut zeros, &mut self.ballast()).expect("enough free space");
+    }
+
+    fn ballast(&self) -> File {
+        File::options().create(true).append(true).open(self.0.join("ballast")).expect("the ballast file opens")
     }
 
     /// Frees the space again.

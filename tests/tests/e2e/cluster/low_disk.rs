@@ -69,7 +69,6 @@ fn audio_is_stored_until_disk_is_critical_then_marked_lost() {
     let device = Phone::at(([127, 0, 0, 60], 5080).into(), "1001", "", 700);
     let call = caller.call(server, "4001");
     let ringing = device.incoming(0, DEADLINE).expect("it rings");
-    disk.clear();
     fill(30, "SW0126");
     ringing.answer();
     call.wait(DEADLINE, |_| call.audio().detects_tone(700)).expect("the call has audio");
