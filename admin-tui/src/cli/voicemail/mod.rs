@@ -20,7 +20,7 @@ pub enum MailboxVerb {
         #[arg(long, value_name = "EXTENSION")]
         at: String,
     },
-    /// Export a message as a WAV file
+    /// Export a message as a WAV file, and mark it as played
     Export {
         /// Message or greeting ID
         id: String,
