@@ -365,6 +365,7 @@ impl Node {
             sip: Some(Arc::clone(&sip_cert)),
         };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
+        peers.set_shared_settings(config.shared_settings());
         cluster.set_handler(Arc::clone(&peers) as Arc<dyn strowger_cluster::PeerHandler>);
         let audio_cache = Arc::new(AudioCache::new(Arc::clone(&blobs) as Arc<dyn BlobSource>));
         let tts = TtsEngine::new(&config.tts_command, Arc::clone(&audio_cache), cluster.clone());
@@ -429,6 +430,7 @@ impl Node {
             receiver.handle_peer_message(body) || presence::receive(&service, body)
         }));
         peers.set_analytics(Arc::clone(&context.analytics));
+        context.shared_settings.get_or_init(|| config.shared_settings());
         if let Some(access) = config.admin.clone() {
             context.admin_access.get_or_init(|| access);
         }

@@ -37,6 +37,7 @@ pub struct PeerService {
     blobs: Arc<Blobs>,
     attachments: Attachments,
     certificates: Certificates,
+    shared_settings: OnceLock<Vec<String>>,
     runtime: Handle,
     background: OnceLock<Handle>,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
@@ -59,6 +60,7 @@ impl PeerService {
             attachments: Attachments::new(cluster, blobs.store().data_dir()),
             blobs,
             certificates,
+            shared_settings: OnceLock::new(),
             runtime: Handle::current(),
             background: OnceLock::new(),
             messages: OnceLock::new(),
@@ -68,6 +70,11 @@ impl PeerService {
             actors: OnceLock::new(),
             analytics: OnceLock::new(),
         })
+    }
+
+    /// Sets the node file's settings that the status reports.
+    pub fn set_shared_settings(&self, settings: Vec<String>) {
+        self.shared_settings.get_or_init(|| settings);
     }
 
     /// Sets the handler of one-way messages, which receives them in order. Later calls are ignored. Messages that
@@ -131,7 +138,9 @@ impl PeerService {
         let request = encoding::decode(body).map_err(|_| "unreadable request".to_owned())?;
         let cluster = &self.cluster;
         Ok(match request {
-            PeerRequest::Status => encoding::encode(&status(cluster, &self.certificates, &self.blobs).await),
+            PeerRequest::Status => {
+                encoding::encode(&status(cluster, &self.certificates, &self.blobs, self.shared_settings.get()).await)
+            }
             PeerRequest::GetBlobChunk(id, offset) => {
                 let chunk = self.blobs.store().read_range(id, offset, limits::BLOB_CHUNK_BYTES).await;
                 encoding::encode(&BlobChunk(chunk))

@@ -6,6 +6,7 @@ mod connectors;
 mod continuous_backup;
 mod latency;
 mod networks;
+mod node_files;
 pub mod reachability;
 mod reporting;
 mod routing;
@@ -124,6 +125,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     ];
     checks.extend(list_if_permitted(session, ops::queue_list())?.as_deref().map(check_queue_owners));
     checks.extend(zones::run(session, &nodes, &overview.alarms));
+    checks.extend(node_files::run(&nodes));
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
     if let Some(trunks) = list_if_permitted(session, ops::trunk_list())? {
         checks.push(check_trunks(&trunks, &overview.alarms).needs_quorum(&overview.alarms));

@@ -155,6 +155,9 @@ pub struct PeerStatus {
     pub usage: strowger_api::NodeUsage,
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub scrubbed_at: Option<TimeMs>,
+    /// See [`crate::config::NodeConfig::shared_settings`]; `None` from older nodes.
+    #[serde(default, skip_serializing_if = "encoding::is_default")]
+    pub shared_settings: Option<Vec<String>>,
 }
 
 /// A chunk of a blob; `None` if the node does not have it.
@@ -189,7 +192,12 @@ pub async fn send_request<T: serde::de::DeserializeOwned>(
     encoding::decode(&response).ok()
 }
 
-pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crate::blobs::Blobs) -> PeerStatus {
+pub async fn status(
+    cluster: &Cluster,
+    certificates: &Certificates,
+    blobs: &crate::blobs::Blobs,
+    shared_settings: Option<&Vec<String>>,
+) -> PeerStatus {
     let hash = cluster.state_hash().await;
     let stats = cluster.stats();
     PeerStatus {
@@ -200,6 +208,7 @@ pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crat
         state_hash: hash.map(|(_, hash)| hash),
         usage: crate::resource_usage::measure(blobs.store().disk_space(), &stats, cluster.peer_rtt()),
         scrubbed_at: cluster.scrubbed_ms().map(TimeMs),
+        shared_settings: shared_settings.cloned(),
         is_fenced: cluster.fence_reason().is_some(),
         certificate_expiry: certificates.https.as_deref().map(Certificate::expires_at),
         sip_certificate_expiry: certificates.sip.as_deref().map(Certificate::expires_at),

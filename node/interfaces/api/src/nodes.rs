@@ -158,6 +158,10 @@ pub struct Node {
     /// True once a draining node has handed over its calls, its service addresses and its leadership.
     #[serde(default)]
     pub drained: Option<bool>,
+    /// The optional parts of its node file that every node needs, such as `[backup]`; `null` if the node is unreachable
+    /// or too old to report them.
+    #[serde(default)]
+    pub shared_settings: Option<Vec<String>>,
 }
 
 /// The interruption of the calls that a node has taken over at one moment.

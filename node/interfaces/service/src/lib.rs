@@ -224,6 +224,8 @@ pub struct NodeContext {
     pub alarms: NodeAlarms,
     /// The certificates that this node serves.
     pub certificates: Certificates,
+    /// See [`strowger_platform::config::NodeConfig::shared_settings`].
+    pub shared_settings: OnceLock<Vec<String>>,
     /// Fails the readiness check once shutdown begins.
     pub shutting_down: AtomicBool,
     /// Set if the node file restricts where administrators connect from.
@@ -379,6 +381,7 @@ impl NodeContext {
             alarms,
             certificates,
             archive: OnceLock::new(),
+            shared_settings: OnceLock::new(),
             shutting_down: AtomicBool::new(false),
             admin_access: OnceLock::new(),
             site_previews: crate::site_preview::Previews::default(),

@@ -217,6 +217,7 @@ mod tests {
     fn row(id: &str, state: &str, role: &str) -> Node {
         Node {
             drained: None,
+            shared_settings: None,
             witness: false,
             zone: None,
             usage: Default::default(),

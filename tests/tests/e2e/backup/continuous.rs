@@ -178,6 +178,10 @@ fn point_in_time_restore_keeps_later_erasures_and_dnc_entries() {
     cluster.kill(writer);
     let survivor = cluster.api(writer % 3 + 1);
     wait_archived(&survivor);
+    cluster.restart_with(writer, &[]);
+    let finding = format!("node_{writer} lacks [backup]");
+    eventually(DEADLINE, &finding, || cluster.command(&["doctor"]).1.contains(&finding).then_some(()));
+    cluster.kill(writer);
     cluster.restart_with(writer, &offsite.variables());
     import(&cluster, &[4]);
     let created =

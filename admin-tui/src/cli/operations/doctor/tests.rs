@@ -19,6 +19,7 @@ pub(super) fn node(id: &str, applied: u64, hash: &str) -> Node {
         zone: None,
         usage: Default::default(),
         drained: None,
+        shared_settings: None,
         sip_certificate_expires_at: None,
         detail: None,
         scrubbed_at: None,

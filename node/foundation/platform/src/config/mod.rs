@@ -231,6 +231,25 @@ impl NodeConfig {
         self.file == Path::new(Self::SERVICE_FILE)
     }
 
+    /// The names of the optional settings that this node has, of those that every node needs.
+    pub fn shared_settings(&self) -> Vec<String> {
+        let settings = [
+            ("[admin]", self.admin.is_some()),
+            ("[archive]", self.archive.is_some()),
+            ("[backup]", self.backup.is_some()),
+            ("[listen] ami", self.listen.ami != 0),
+            ("[listen] ami_tls", self.listen.ami_tls != 0),
+            ("[listen] csta", self.listen.csta != 0),
+            ("[listen] csta_tls", self.listen.csta_tls != 0),
+            ("[mail]", self.mail.is_some()),
+            ("[mail] alarms_to", self.mail.as_ref().is_some_and(|mail| !mail.alarms_to.is_empty())),
+            ("[oidc]", self.oidc.is_some()),
+            ("[reporting]", self.postgres.is_some()),
+            ("[tls]", self.tls.is_some()),
+        ];
+        settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.to_owned()).collect()
+    }
+
     /// Reads the node file and the environment.
     pub fn load(file: &Path) -> Result<Self, OperatorError> {
         let unreadable = |reason: String| {

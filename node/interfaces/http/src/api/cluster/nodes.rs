@@ -73,7 +73,8 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
     let mut statuses = BTreeMap::new();
     // A stalled node does not answer its peers' status requests, so omit its status here too.
     if context.liveness.describe_stall().is_none() {
-        let status = peer_rpc::status(&context.cluster, &context.certificates, &context.blobs).await;
+        let settings = context.shared_settings.get();
+        let status = peer_rpc::status(&context.cluster, &context.certificates, &context.blobs, settings).await;
         statuses.insert(local_node, status);
     }
     while let Some(joined) = requests.join_next().await {

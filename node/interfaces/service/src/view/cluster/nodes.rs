@@ -125,6 +125,7 @@ pub fn nodes(
                 witness: row.is_some_and(|row| row.witness),
                 zone: state.node_zone(id).map(str::to_owned),
                 usage: peer.map(|status| status.usage.clone()).unwrap_or_default(),
+                shared_settings: peer.and_then(|status| status.shared_settings.clone()),
                 version: peer.map(|status| status.version.clone()),
                 sip_certificate_expires_at: peer.and_then(|status| status.sip_certificate_expiry).map(Into::into),
                 certificate_expires_at: peer.and_then(|status| status.certificate_expiry).map(Into::into),
