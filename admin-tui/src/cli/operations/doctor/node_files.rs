@@ -48,14 +48,14 @@ mod tests {
     fn settings_of_other_nodes_are_required() {
         let mut nodes = [node("node_1", &["[backup]", "[tls]"]), node("node_2", &[]), node("node_3", &[])];
         nodes[2].witness = true;
-        let result = run(&nodes).unwrap();
+        let result = run(&nodes).expect("a check");
         assert_eq!(result.outcome, Outcome::Warning);
         assert!(result.detail.starts_with("node_2 lacks [backup], [tls]; node_3 lacks [backup];"), "{}", result.detail);
 
         let mut nodes = [node("node_1", &["[mail]"]), node("node_2", &["[mail]"])];
-        assert_eq!(run(&nodes).unwrap().outcome, Outcome::Passed);
+        assert_eq!(run(&nodes).expect("a check").outcome, Outcome::Passed);
         nodes[1].shared_settings = None;
-        assert_eq!(run(&nodes).unwrap().outcome, Outcome::Unknown);
+        assert_eq!(run(&nodes).expect("a check").outcome, Outcome::Unknown);
         assert!(run(&[node("node_1", &[]), node("node_2", &[])]).is_none());
     }
 }
