@@ -98,7 +98,8 @@ pub(super) fn verify(session: &Session, file: Option<&Path>, mut anchor: Option<
         return Err(broken(&format!("no audit entry has the hash {hash}")));
     }
     let Chain { head, verified, without_details, unchained } = chain;
-    let head = head.ok_or_else(|| broken("no audit entry has a hash"))?;
+    let head =
+        head.ok_or_else(|| broken("no audit entry has a hash; the chain starts once feature level 4 is active"))?;
     match session.output {
         Output::Json => println!(
             "{}",

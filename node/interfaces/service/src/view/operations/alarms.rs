@@ -204,7 +204,9 @@ fn node_findings(state: &State) -> Vec<Finding> {
         }
         if node.draining {
             let calls = state.calls_of(id).count();
+            let has_successor = state.nodes.values().any(|node| node.is_serving() && !node.draining);
             let what = match calls {
+                _ if !has_successor => format!("{id} is draining, but no other node can take its calls"),
                 0 => format!("{id} is drained and accepts no calls"),
                 _ => format!("{id} is draining: no new calls, {calls} still active"),
             };

@@ -132,3 +132,27 @@ fn many_causes_of_one_code_merge_into_one_alarm() {
     assert_eq!(alarm_count(max), limits::CAUSES_PER_CODE_MAX);
     assert_eq!(alarm_count(max + 1), 1);
 }
+
+#[test]
+fn drained_node_refuses_calls_only_if_another_can_take_them() {
+    let node = |id, draining| strowger_model::cluster::address::NodeRow {
+        id: strowger_model::ids::NodeId(id),
+        incarnation: 1,
+        address: [127, 0, 0, 1].into(),
+        version: String::new(),
+        level: 4,
+        up: true,
+        draining,
+        since: TimeMs(0),
+        diverged: None,
+        alarms: Vec::new(),
+        host: Default::default(),
+        witness: false,
+        handover: None,
+    };
+    let mut state = State::default();
+    state.nodes.insert(node(1, true));
+    assert_eq!(node_findings(&state)[0].what, "node_1 is draining, but no other node can take its calls");
+    state.nodes.insert(node(2, false));
+    assert_eq!(node_findings(&state)[0].what, "node_1 is drained and accepts no calls");
+}
