@@ -74,6 +74,12 @@ def sources(check: str) -> str:
     return digest.hexdigest()[:16]
 
 
+def load() -> dict[str, Result]:
+    """The recorded results."""
+    results: dict[str, Result] = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+    return results
+
+
 def status(result: Result | None, current: str) -> str:
     """The state of a check on the current sources."""
     if result is None:
@@ -104,14 +110,16 @@ def main(selected: list[str]) -> int:
     if unknown := [name for name in selected if name not in CHECKS]:
         sys.exit(f"release checks: no check is named {unknown[0]}; use {' '.join(CHECKS)}")
     current = {name: sources(name) for name in CHECKS}
-    results: dict[str, Result] = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+    results = load()
     for name in selected:
         if status(results.get(name), current[name]) == "passed":
             continue
         print(f"release checks: make {CHECKS[name]}", flush=True)
-        results[name] = run(name, current[name])
+        outcome = run(name, current[name])
         if sources(name) != current[name]:
             sys.exit(f"release checks: the sources changed during {name}; run it again")
+        # Another run may have recorded other checks meanwhile.
+        results = load() | {name: outcome}
         partial = RESULTS.with_suffix(".part")
         partial.write_text(json.dumps(results, indent=2, sort_keys=True) + "\n")
         partial.replace(RESULTS)
