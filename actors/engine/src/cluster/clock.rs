@@ -89,7 +89,7 @@ impl Engine {
                 self.shift_durable(rows, shift);
             }
         }
-        self.shift_agents(shift, is_downtime);
+        self.shift_agents(from, shift, is_downtime);
         self.shift_live(shift);
         // The derived indexes are ordered by the timestamps that were just shifted.
         self.reindex_times();
@@ -172,19 +172,27 @@ impl Engine {
         }
     }
 
-    /// Shifts agents' timestamps. After downtime, an idle agent's state and sign-in times are not shifted, although the
-    /// statistics still exclude the downtime.
-    fn shift_agents(&mut self, shift: TimeShift, is_downtime: bool) {
-        let now = self.state.meta.now;
+    /// Shifts agents' timestamps. After downtime, an idle agent's state and sign-in keep their dates, which shift plans
+    /// rely on, so the downtime is recorded for the running totals to exclude.
+    fn shift_agents(&mut self, from: TimeMs, shift: TimeShift, is_downtime: bool) {
+        let (now, has_level_4) = (self.state.meta.now, self.has_level(4));
         for agent in self.state.agents.iter_mut_if(|_| true) {
+            let interval_ms = agent.interval_ms(from);
             let dates = (agent.since, agent.idle_since, agent.signed_in_since);
             *agent = shift.row(&*agent);
             if is_downtime && agent.activity == AgentActivity::Idle {
                 (agent.since, agent.idle_since, agent.signed_in_since) = dates;
             }
-            // A sign-in that predates a wrong date was not shifted, but later state durations include the jump.
+            if has_level_4 {
+                agent.state_downtime_ms = now.since(agent.since).saturating_sub(interval_ms);
+            }
+            // The sign-in and the state may have been shifted differently, so the signed-in time follows the totals.
             let current = agent.signed_in_since.map_or(0, |since| now.since(since));
-            agent.signed_in_ms = agent.times_at(now).iter().sum::<u64>().saturating_sub(current);
+            let total: u64 = agent.times_at(now).iter().sum();
+            agent.signed_in_ms = total.saturating_sub(current);
+            if has_level_4 {
+                agent.signed_in_downtime_ms = current.saturating_sub(total);
+            }
         }
     }
 

@@ -113,6 +113,12 @@ pub struct AgentRow {
     pub manual_wrap_up: Option<ManualWrapUp>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inbox: Inbox,
+    /// Cluster downtime after `since`, which the state totals exclude.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub state_downtime_ms: u64,
+    /// Cluster downtime after `signed_in_since` that could not be deducted from `signed_in_ms`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub signed_in_downtime_ms: u64,
 }
 
 /// An agent's reported state.
@@ -184,10 +190,15 @@ impl AgentRow {
         spec.into_iter().flat_map(|spec| &spec.queues).chain(assigned)
     }
 
+    /// The time in the reported state, without cluster downtime.
+    pub fn interval_ms(&self, now: TimeMs) -> u64 {
+        now.since(self.since).saturating_sub(self.state_downtime_ms)
+    }
+
     /// Adds the time since the last change to the reported state's total, and starts a new interval.
     pub fn close_interval(&mut self, now: TimeMs) {
-        let elapsed_ms = now.since(self.since);
-        self.since = now;
+        let elapsed_ms = self.interval_ms(now);
+        (self.since, self.state_downtime_ms) = (now, 0);
         if self.reported_state == AgentState::SignedOut {
             return;
         }
@@ -203,18 +214,16 @@ impl AgentRow {
     pub fn exclude_interval(&mut self, from: TimeMs, to: TimeMs) {
         self.close_interval(from);
         (self.since, self.counted_to) = (to, to);
-        if let Some(since) = &mut self.signed_in_since {
-            self.signed_in_ms += from.since(*since);
-            *since = to;
-        }
+        (self.signed_in_ms, self.signed_in_downtime_ms) = (self.work_ms_at(from), 0);
+        self.signed_in_since = self.signed_in_since.map(|_| to);
     }
 
     /// Sets the reported state, and tracks the signed-in time.
     pub fn transition_to(&mut self, state: AgentState, now: TimeMs) {
         self.reported_state = state;
         match (state, self.signed_in_since) {
-            (AgentState::SignedOut, Some(since)) => {
-                self.signed_in_ms += now.since(since);
+            (AgentState::SignedOut, Some(_)) => {
+                (self.signed_in_ms, self.signed_in_downtime_ms) = (self.work_ms_at(now), 0);
                 self.signed_in_since = None;
             }
             (AgentState::SignedOut, None) | (_, Some(_)) => {}
@@ -253,14 +262,15 @@ impl AgentRow {
         if self.reported_state != AgentState::SignedOut
             && let Some(time) = times.get_mut(self.reported_state.slot())
         {
-            *time += now.since(self.since);
+            *time += self.interval_ms(now);
         }
         times
     }
 
     /// The signed-in time up to `now`: the sum of [`AgentRow::times_at`].
     pub fn work_ms_at(&self, now: TimeMs) -> u64 {
-        self.signed_in_ms + self.signed_in_since.map_or(0, |since| now.since(since))
+        let current = self.signed_in_since.map_or(0, |since| now.since(since));
+        (self.signed_in_ms + current).saturating_sub(self.signed_in_downtime_ms)
     }
 
     /// The state to report. A conversation that blocks calls counts as a call.

@@ -225,6 +225,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("UserRow.is_disabled", 3),
     ("UserRow.regrant_id", 3),
     ("WebhookSpec.concurrency", 3),
+    ("AgentRow.signed_in_downtime_ms", 4),
+    ("AgentRow.state_downtime_ms", 4),
     ("CallRow.handover_round", 4),
     ("CallRow.moved_at", 4),
     ("ClockRow.set_back_ms", 4),

@@ -91,7 +91,8 @@
 //! their shifts; queue owners; maintenance costs; signed statements; lasting history of customer fields; accepted
 //! codes in IVR sessions; softphone calls that end with a forced logout; automatic transfers; no campaign
 //! caller ID of another client; pauses across a failover and G.729 silence in recordings; leavers' agents that are not
-//! reassigned by name; no campaign contact during an erasure; re-INVITE failover to any address as a last resort.
+//! reassigned by name; no campaign contact during an erasure; re-INVITE failover to any address as a last resort;
+//! agents' running totals without cluster downtime.
 
 mod declared;
 

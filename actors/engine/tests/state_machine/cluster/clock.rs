@@ -2,13 +2,13 @@
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::cluster::clock::ClockRow;
-use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::command::{Action, Command, Rejection, Reply};
 use strowger_model::limits::DAY_MS;
 use strowger_model::ports::time::{ClockStep, StepCause};
 use strowger_model::time::TimeMs;
 
 use crate::acd::callback;
-use crate::harness::{World, site};
+use crate::harness::{World, agent_key, site};
 use crate::rows::Replica;
 
 const HOUR: i64 = 3_600_000;
@@ -93,6 +93,46 @@ fn timers_and_durations_survive_any_clock_step() {
             let is_downtime = cause == StepCause::Start && by_ms == 1_500;
             let actual = measure_call_timings(|world| step_clock(world, by_ms, cause));
             assert_eq!(actual == expected, !is_downtime, "{by_ms} ms, {cause:?}: {actual:?}");
+        }
+    }
+}
+
+/// The agent's ready time and signed-in time in seconds, as `agent list` shows them.
+fn running_totals(world: &World) -> (u64, u64) {
+    world.state(|state| {
+        let (row, now) = (&state.agents[&agent_key("amy")], TimeMs(world.now));
+        (row.times_at(now)[AgentState::Ready.slot()] / 1_000, row.work_ms_at(now) / 1_000)
+    })
+}
+
+#[test]
+fn running_totals_of_agents_exclude_downtime() {
+    // The second outage is a restart under a wrong date, which is corrected later.
+    for (outage_ms, correction_ms) in [(3 * HOUR, 0), (YEAR, -YEAR)] {
+        for is_paused_meanwhile in [false, true] {
+            let mut world = World::with_agents(&["amy"]);
+            let dates = |world: &World| {
+                world.state(|state| state.agents.get(&agent_key("amy")).map(|row| (row.since, row.signed_in_since)))
+            };
+            let before = dates(&world);
+            world.advance(10_000);
+            step_clock(&mut world, outage_ms, StepCause::Start);
+            assert_eq!(running_totals(&world), (10, 10));
+            assert_eq!(dates(&world), before);
+
+            world.advance(5_000);
+            if is_paused_meanwhile {
+                assert_eq!(world.act(Action::Pause { agent: "amy".into(), reason: String::new() }), Reply::Done);
+            }
+            step_clock(&mut world, correction_ms, StepCause::Jump);
+            world.advance(2_000);
+            let expected = (if is_paused_meanwhile { 15 } else { 17 }, 17);
+            assert_eq!(running_totals(&world), expected, "{outage_ms} ms");
+
+            assert_eq!(world.act(Action::SignOut { agent: "amy".into() }), Reply::Done);
+            world.advance(60_000);
+            assert_eq!(running_totals(&world), expected, "{outage_ms} ms");
+            assert_eq!(world.agent_stats("amy").staffed_ms / 1_000, 17);
         }
     }
 }
