@@ -20,6 +20,7 @@ RESULTS = Path("packaging/release-checks.json")
 # repeats no check. `make test` covers the manual's examples and the sealed files.
 IGNORED = (
     "*.md",
+    ".config/nextest.toml",
     "docs/images",
     "tests",
     "*/tests/*",

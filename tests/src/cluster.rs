@@ -179,7 +179,9 @@ impl Cluster {
     fn launch(network: Network, temp_dir: TempDir, flags: &[&OsStr], mut daemon: Command) -> Self {
         let dir = temp_dir.path().join("demo");
         let demo = Process::spawn(daemon.args(["demo", "--headless", "--dir"]).arg(&dir).args(flags));
-        let ready = demo.wait_for_line("the demo is ready", parse_ready);
+        // Loading the history takes three debug nodes a minute of CPU time, which they share with other tests.
+        let timeout = if flags.contains(&OsStr::new("--history")) { 4 * DEADLINE } else { DEADLINE };
+        let ready = demo.wait_for_line_within(timeout, "the demo is ready", parse_ready);
         let token =
             std::fs::read_to_string(dir.join("admin.token")).expect("the demo writes admin.token before it is ready");
         Self { temp_dir, demo, restarted: BTreeMap::new(), ready, token: token.trim().to_owned(), _network: network }

@@ -50,8 +50,13 @@ impl Process {
     /// # Panics
     /// If it exits first, or at the [`DEADLINE`].
     pub fn wait_for_line<T>(&self, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
+        self.wait_for_line_within(DEADLINE, what, parse)
+    }
+
+    /// As [`Self::wait_for_line`], with another timeout.
+    pub fn wait_for_line_within<T>(&self, timeout: Duration, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        let (deadline, mut output) = (Instant::now() + DEADLINE, Vec::new());
+        let (deadline, mut output) = (Instant::now() + timeout, Vec::new());
         while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
             if let Some(found) = parse(&line) {
                 return found;
