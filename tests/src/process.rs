@@ -63,6 +63,9 @@ impl Process {
             }
             output.push(line);
         }
+        // The SIGKILL that follows on drop would leave a demo's nodes running.
+        let _ = kill(self.pid(), Signal::SIGTERM);
+        poll_until(DEADLINE, || has_exited(self.pid()).then_some(()));
         panic!("{what}: the program printed only {output:#?}")
     }
 
