@@ -278,7 +278,21 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
             "[[trunk]]\nname = 'account'\nauth = 'register'\nregistrar = 'sip:10.1.1.100:5080'\n\
              user = 'acme'\npassword_file = 'account.secret'",
         );
+    // The other nodes learn that they cannot hold node 1's carrier address. When it dies, they try only its phone
+    // address, which splits its group.
+    cluster.on_machine(1, || run_ip("address del 10.1.1.1/24 dev net1"));
     apply(&cluster, &site);
+    eventually(DEADLINE, "every node has tried the missing address", || {
+        let is_report = |line: &serde_json::Value| {
+            line["fields"]["message"] == "service address reported as unavailable on this node"
+                && line["fields"]["address"] == "10.1.1.1"
+        };
+        [2, 3].iter().all(|node| cluster.log(*node).iter().any(is_report)).then_some(())
+    });
+    cluster.on_machine(1, || {
+        run_ip("address add 10.1.1.1/24 dev net1");
+        run_ip("route add 10.9.0.0/16 via 10.1.1.100");
+    });
     let file = cluster.file("site.toml");
     eventually(DEADLINE, "each node has reported both addresses", || {
         let (code, out, err) = cluster.command(&["site", "check", file.to_str()?]);

@@ -21,7 +21,7 @@ use strowger_sip::transport::Flow;
 use strowger_supervisor::Inbox;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::checkpoint::{Checkpoint, StoredInvite};
 use crate::Shared;
@@ -192,20 +192,31 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     let legs = NodeLegs::new(Arc::clone(shared));
     let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
     let srv_seed = carrier::srv_seed(shared, trunk.as_ref(), row.call);
-    let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
-        Some(registered) => vec![to_sip_flow(registered)],
-        None => legs.flows((row.address, trunk.as_ref()), target, &uri, srv_seed),
+    let route_from = |anchor: IpAddr| {
+        let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
+            Some(registered) => vec![to_sip_flow(registered)],
+            None => legs.flows((anchor, trunk.as_ref()), target, &uri, srv_seed),
+        };
+        let advertised = shared.advertised_address_over(&flows, anchor);
+        let route = InviteRoute::new(uri.clone(), flows, route_set(target), advertised);
+        match &trunk {
+            Some(trunk) => route.via_trunk(shared, trunk, anchor, srv_seed),
+            None => route,
+        }
     };
-    let advertised = shared.advertised_address_over(&flows, row.address);
-    let mut route = InviteRoute::new(uri, flows, route_set(target), advertised);
-    let mut caller_id = row.from.clone();
-    if let Some(trunk) = trunk {
-        caller_id = carrier::trunk_caller_id(shared, &trunk, caller_id);
-        route = route.via_trunk(shared, &trunk, row.address, srv_seed);
-    }
+    // The survivors try a dead node's addresses one by one, so the leg's group may have come apart. This node's group
+    // shows which network faces the far end, and thereby which of those addresses sent the INVITE.
+    let facing = route_from(address).flows.first().map(|flow| flow.local.ip());
+    let origin = facing.and_then(|via| shared.planned_member_beside(row.address, via)).unwrap_or(row.address);
+    let route = route_from(origin);
+    let caller_id = match &trunk {
+        Some(trunk) => carrier::trunk_caller_id(shared, trunk, row.from.clone()),
+        None => row.from.clone(),
+    };
     // The flow on which the INVITE was sent. Its node may have skipped an unresponsive first address, so the others are
     // tried too.
     let Some((flow, alternates)) = route.flows.split_first() else {
+        warn!(leg = %row.leg, "cannot cancel orphaned INVITE: no route to its destination");
         return;
     };
     let mut to = route.uri.clone();
@@ -217,7 +228,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
         target: route.uri,
         route: route.route,
         sent_by: flow.local,
-        flow: connection.unwrap_or_else(|| legs.flow_after_move(*flow, row.address, address)),
+        flow: connection.unwrap_or_else(|| legs.flow_after_move(*flow, origin, address)),
         alternates: alternates.iter().map(|flow| flow.remote).collect(),
         from: caller_id::outbound_from_header(&caller_id, &route.host, route.account.as_deref()),
         to: NameAddr::new(to),

@@ -83,6 +83,21 @@ impl Shared {
             .unwrap_or(anchor)
     }
 
+    /// The member of `anchor`'s planned group that is on the network of `via` and in its family. Unlike
+    /// [`Self::address_facing`], it also finds a member that a failover has separated from `anchor`.
+    pub fn planned_member_beside(&self, anchor: IpAddr, via: IpAddr) -> Option<IpAddr> {
+        let state = self.state.read();
+        let (lead, network) = (state.addresses.get(&anchor)?.lead(), state.addresses.get(&via)?.network());
+        let members = state.addresses.values().filter(|row| row.lead() == lead);
+        members
+            .filter(|row| row.network() == network && row.address.is_ipv4() == via.is_ipv4())
+            .min_by_key(|row| {
+                let is_retired = row.membership.is_some_and(|member| member.is_retired);
+                (row.address != anchor, row.address != via, is_retired, row.position)
+            })
+            .map(|row| row.address)
+    }
+
     /// The address that a trunk has registered, on a site with several networks.
     pub fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         let (anchor, server) = {
