@@ -1,7 +1,7 @@
 //! Failover of nodes with three NICs, on the cluster network, the carrier network (10.1.1.0/24) and the phone network
 //! (10.1.2.0/24). There is no route between the carrier and phone networks.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use strowger_tests::binaries::ip;
@@ -83,6 +83,17 @@ fn holder(cluster: &NetnsCluster, group: &[SocketAddr]) -> u8 {
         })?;
         cluster.machine(node_number(&node["id"])?)
     })
+}
+
+/// Waits until each of these nodes has reported that it cannot hold the address.
+fn wait_until_barred(cluster: &NetnsCluster, nodes: &[u8], address: &str) {
+    let is_report = |line: &serde_json::Value| {
+        line["fields"]["message"] == "service address reported as unavailable on this node"
+            && line["fields"]["address"] == address
+    };
+    eventually(DEADLINE, "the nodes have tried the address", || {
+        nodes.iter().all(|node| cluster.log(*node).iter().any(is_report)).then_some(())
+    });
 }
 
 struct Parties {
@@ -282,13 +293,7 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
     // address, which splits its group.
     cluster.on_machine(1, || run_ip("address del 10.1.1.1/24 dev net1"));
     apply(&cluster, &site);
-    eventually(DEADLINE, "every node has tried the missing address", || {
-        let is_report = |line: &serde_json::Value| {
-            line["fields"]["message"] == "service address reported as unavailable on this node"
-                && line["fields"]["address"] == "10.1.1.1"
-        };
-        [2, 3].iter().all(|node| cluster.log(*node).iter().any(is_report)).then_some(())
-    });
+    wait_until_barred(&cluster, &[2, 3], "10.1.1.1");
     cluster.on_machine(1, || {
         run_ip("address add 10.1.1.1/24 dev net1");
         run_ip("route add 10.9.0.0/16 via 10.1.1.100");
@@ -307,9 +312,35 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
     parties.carrier.set_policy(Policy::Ring);
     let _caller = parties.phone.call(sip_address(PHONES, 1), "95550002");
     let orphan = parties.carrier.incoming(2, DEADLINE).expect("the carrier rings");
+    parties.phone.set_policy(Policy::Ring);
+    let _inbound = parties.carrier.call(sip_address(CARRIER, 1), "4001");
+    let ringing = parties.phone.incoming(3, DEADLINE).expect("the phone rings");
     cluster.kill(1);
-    assert!(orphan.ended(DEADLINE).is_some(), "the orphaned leg is cancelled");
+    assert!(orphan.ended(DEADLINE).is_some(), "the carrier's orphaned leg is cancelled");
+    assert!(ringing.ended(DEADLINE).is_some(), "the phone's orphaned leg is cancelled");
     eventually(DEADLINE, "each leg is re-INVITEd", || (parties.reinvites() >= 4).then_some(()));
     parties.assert_audio();
     parties.hang_up();
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn leg_sent_from_another_network_is_cancelled_after_failover() {
+    let Some(mut cluster) = start() else { return };
+    run_ip(&format!("rule del from {SBC} to 10.1.{PHONES}.0/24 prohibit"));
+    let _other_program = cluster.on_machine(1, || UdpSocket::bind(sip_address(CARRIER, 1)).expect("a free port"));
+    let all = [PHONES, CARRIER].into_iter().flat_map(|net| (1..=3).map(move |host| sip_address(net, host)));
+    let site = Site::new(FailoverMode::Reinvite, all)
+        .append("[[network]]\nname = 'carrier'\naddresses = ['10.1.1.1', '10.1.1.2', '10.1.1.3']")
+        .append(&trunk(SBC, ""));
+    apply(&cluster, &site);
+    wait_until_barred(&cluster, &[1], "10.1.1.1");
+    let parties = Parties::new(SBC, sip_address(PHONES, 1));
+    parties.carrier.set_policy(Policy::Ring);
+    let _caller = parties.phone.call(sip_address(PHONES, 1), "95550001");
+    let orphan = parties.carrier.incoming(0, DEADLINE).expect("the carrier rings");
+    let invite = orphan.peer_message();
+    assert!(invite.header("Via").is_some_and(|via| via.contains("10.1.2.1:")), "{:?}", invite.header("Via"));
+    cluster.kill(1);
+    assert!(orphan.ended(DEADLINE).is_some(), "the orphaned leg is cancelled");
 }

@@ -219,6 +219,11 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
         warn!(leg = %row.leg, "cannot cancel orphaned INVITE: no route to its destination");
         return;
     };
+    // A node that lacked the address on the far end's network sent the INVITE from the call's own.
+    let mut sent_by = flow.local;
+    if sent_by.is_ipv4() == row.address.is_ipv4() && shared.was_unassigned_at_failure(sent_by.ip(), row.address) {
+        sent_by.set_ip(row.address);
+    }
     let mut to = route.uri.clone();
     to.params.clear();
     to.headers.clear();
@@ -227,7 +232,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
         token: LegToken { index: row.leg.index(), n: row.leg.n(), epoch: row.epoch },
         target: route.uri,
         route: route.route,
-        sent_by: flow.local,
+        sent_by,
         flow: connection.unwrap_or_else(|| legs.flow_after_move(*flow, origin, address)),
         alternates: alternates.iter().map(|flow| flow.remote).collect(),
         from: caller_id::outbound_from_header(&caller_id, &route.host, route.account.as_deref()),

@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use ipnet::IpNet;
 use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::limits::ORPHANED_LEG_MS;
 use strowger_sip::transport::Flow;
 
 use crate::Shared;
@@ -96,6 +97,18 @@ impl Shared {
                 (row.address != anchor, row.address != via, is_retired, row.position)
             })
             .map(|row| row.address)
+    }
+
+    /// True if the holder of `anchor` has just failed, and lacked this `member` of its group. Only addresses that are
+    /// fixed to a host qualify: a floating one may have been in service on another node.
+    pub fn was_unassigned_at_failure(&self, member: IpAddr, anchor: IpAddr) -> bool {
+        let state = self.state.read();
+        state.addresses.get(&member).zip(state.addresses.get(&anchor)).is_some_and(|(member, anchor)| {
+            state.meta.now.since(anchor.lost_at) <= ORPHANED_LEG_MS
+                && state.is_fixed_address(member.address)
+                && member.lead() == anchor.lead()
+                && member.lost_at < anchor.lost_at
+        })
     }
 
     /// The address that a trunk has registered, on a site with several networks.
