@@ -35,7 +35,7 @@ DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 demo: ## Run three local nodes with live calls and the console
 	@packaging/setup.sh demo
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 8 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
 	$(BUILD_DEBUG)
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 

@@ -81,7 +81,7 @@ fn calls_fail_over_immediately_on_power_loss() {
         assert!(cdrs.iter().all(|row| row["disposition"] == "answered"));
     }
     let prewarmed = failover_total(&cluster, "prewarmed");
-    assert!(prewarmed > 0, "ports were pre-warmed before the node was declared down");
+    assert!(prewarmed > 0, "calls resumed on ports that were pre-warmed before the node was declared down");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 

@@ -111,8 +111,9 @@ impl NodeLegs {
         BridgePlan::for_call(call, |leg| self.has_heard_notice(call, leg, now))
     }
 
-    /// Bridges a call if it has two parties, and returns its legs. `started` is when the failover began.
-    fn resume_call(&self, call: CallId, started: Instant) -> Option<[LegId; 2]> {
+    /// Bridges a call if it has two parties. Returns its legs, and whether it used pre-warmed ports. `started` is when the
+    /// failover began.
+    fn resume_call(&self, call: CallId, started: Instant) -> Option<([LegId; 2], bool)> {
         let shared = &self.shared;
         let (call, pair, open_legs) = if let Some(prewarmed) = self.take_prewarmed(call) {
             (prewarmed.call, prewarmed.pair, prewarmed.legs)
@@ -133,8 +134,9 @@ impl NodeLegs {
             }
             return None;
         }
+        let was_prewarmed = !open_legs.is_empty();
         self.resume_and_bridge(&call, pair, open_legs);
-        Some(pair)
+        Some((pair, was_prewarmed))
     }
 
     fn lacks_routed_member(&self, address: IpAddr) -> bool {
@@ -285,9 +287,7 @@ where
 
 async fn resume_all(shared: Arc<Shared>, mut calls: Vec<CallId>, started: Instant) {
     // Pre-warmed calls are the fastest to resume, so they go first.
-    let is_cold = |call: &CallId| !shared.legs.is_prewarmed(*call);
-    calls.sort_by_cached_key(is_cold);
-    let prewarmed = calls.partition_point(|call| !is_cold(call));
+    calls.sort_by_cached_key(|call| !shared.legs.is_prewarmed(*call));
     let address_epochs: BTreeMap<IpAddr, u32> = {
         let state = shared.state.read();
         let rows = calls.iter().filter_map(|call| state.calls.get(call));
@@ -307,11 +307,13 @@ async fn resume_all(shared: Arc<Shared>, mut calls: Vec<CallId>, started: Instan
         }
         strowger_media::batch_commands(|| node_legs.resume_call(*call, started))
     });
-    let mut legs = bridged.await.into_flattened();
+    let resumed = bridged.await;
     // `batch_commands` suppressed the wake-ups, each of which would have preempted the resuming thread.
     shared.engine.wake_workers();
     shared.legs.resumed_epochs.send_modify(|epochs| epochs.extend(address_epochs));
-    legs.retain(|leg| shared.legs.call_of(*leg).is_some());
+    let prewarmed = resumed.iter().filter(|(_, was_prewarmed)| *was_prewarmed).count();
+    let legs = resumed.into_iter().flat_map(|(pair, _)| pair);
+    let mut legs: Vec<LegId> = legs.filter(|leg| shared.legs.call_of(*leg).is_some()).collect();
     let (calls, bridged) = (count, legs.len() / 2);
     let took_ms = started.elapsed().as_secs_f64() * 1_000.0;
     info!(calls, bridged, prewarmed, took_ms, "calls failed over to this node");

@@ -62,6 +62,16 @@ pub(super) struct PrewarmedCall {
     expires_at: Instant,
 }
 
+impl PrewarmedCall {
+    /// Whether `row` is as predicted. The failover's time and its note of a recording pause are copied from `row` first,
+    /// since the ports do not depend on them.
+    fn confirm(&mut self, row: &CallRow) -> bool {
+        self.call.moved_at = row.moved_at;
+        self.call.recording.paused_epochs.clone_from(&row.recording.paused_epochs);
+        self.call == *row
+    }
+}
+
 impl LegTable {
     /// Whether a call has pre-warmed ports on this node.
     pub(super) fn is_prewarmed(&self, call: CallId) -> bool {
@@ -70,11 +80,9 @@ impl LegTable {
 
     /// Whether both legs of a call are pre-warmed for exactly this row.
     pub fn is_prewarm_current(&self, call: &CallRow) -> bool {
-        let prewarmed_calls = self.prewarm.calls.lock();
-        let is_ready = |prewarmed_call: &PrewarmedCall| {
-            prewarmed_call.legs.len() == prewarmed_call.pair.len() && prewarmed_call.call == *call
-        };
-        prewarmed_calls.get(&call.id).is_some_and(|prewarmed| is_ready(prewarmed))
+        let mut prewarmed_calls = self.prewarm.calls.lock();
+        let prewarmed = prewarmed_calls.get_mut(&call.id);
+        prewarmed.is_some_and(|prewarmed| prewarmed.legs.len() == prewarmed.pair.len() && prewarmed.confirm(call))
     }
 }
 
@@ -141,8 +149,8 @@ impl NodeLegs {
 
     /// Takes a pre-warmed call if its row matches the prediction. Otherwise closes its legs.
     pub(super) fn take_prewarmed(&self, call: CallId) -> Option<Box<PrewarmedCall>> {
-        let prewarmed = self.shared.legs.prewarm.calls.lock().remove(&call)?;
-        if self.shared.state.read().calls.get(&call) == Some(&prewarmed.call) {
+        let mut prewarmed = self.shared.legs.prewarm.calls.lock().remove(&call)?;
+        if self.shared.state.read().calls.get(&call).is_some_and(|row| prewarmed.confirm(row)) {
             return Some(prewarmed);
         }
         self.close_prewarmed(*prewarmed);
