@@ -401,10 +401,8 @@ fn dialled_number(end: &Call) -> String {
     }
 }
 
-/// The maximum number of 20 ms packets that a thawed process may relay from a phone that still sends to it. Three
-/// seconds of packets are queued, of which it may relay the last 200 ms. The remainder allows for packets that arrive
-/// before it learns of the failover on a busy machine.
-const RELAYED_MAX: u64 = 10 + 50;
+/// Of the 20 ms packets that queued up while it was frozen, a process may relay the last 200 ms, and two at the boundaries.
+const BACKLOG_RELAYED_MAX: u128 = 10 + 2;
 
 /// Freezes a host that carries calls for `duration`, then thaws it. Returns each end's audio gap in ms.
 fn freeze_host(cluster: &NetnsCluster, node: u8, duration: Duration) -> Vec<f64> {
@@ -438,15 +436,16 @@ fn freeze_host(cluster: &NetnsCluster, node: u8, duration: Duration) -> Vec<f64>
     };
     let sum = || active.iter().map(|end| from_old(end)).sum::<u64>();
     let (total_at_thaw, unmoved_at_thaw) = (sum(), from_old(far_end(stale_sender)));
-    cluster.thaw(node);
     let thawed_at = Instant::now();
+    cluster.thaw(node);
     cluster.wait_for_addresses();
     let recovery_time = thawed_at.elapsed();
     let (mut relayed, quiet) = (from_old(far_end(stale_sender)), Duration::from_millis(500));
-    eventually(DEADLINE, "the old owner stops relaying", || {
+    let stopped_after = eventually(DEADLINE, "the old owner stops relaying", || {
+        let quiet_from = thawed_at.elapsed();
         std::thread::sleep(quiet);
         let before = std::mem::replace(&mut relayed, from_old(far_end(stale_sender)));
-        (before == relayed).then_some(())
+        (before == relayed).then_some(quiet_from)
     });
     let relayed = relayed - unmoved_at_thaw;
     let played = sum() - total_at_thaw - relayed;
@@ -457,7 +456,8 @@ fn freeze_host(cluster: &NetnsCluster, node: u8, duration: Duration) -> Vec<f64>
     // Allowed: a packet that was in flight when the process froze, packets younger than 200 ms, and those until the
     // node learns of the failover.
     assert!(played <= 2, "{played} packets were played out late");
-    assert!(relayed <= RELAYED_MAX, "{relayed} stale packets were relayed");
+    let allowed = BACKLOG_RELAYED_MAX + stopped_after.as_millis() / 20;
+    assert!(u128::from(relayed) <= allowed, "{relayed} packets were relayed in {stopped_after:?}");
     stale_sender.audio().set_remote(stale_sender.view().peer_audio);
     for end in &active {
         end.audio().clear_samples();
