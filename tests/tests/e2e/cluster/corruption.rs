@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use rocksdb::{DB, IteratorMode, Options};
+use rocksdb::{BottommostLevelCompaction, CompactOptions, DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -56,6 +56,15 @@ pub fn corrupt_bytes(path: &Path, offset: u64) {
     let mut bytes = [0_u8; 16];
     file.read_exact_at(&mut bytes, offset).expect("within the file");
     file.write_all_at(&bytes.map(|byte| !byte), offset).expect("written");
+}
+
+/// Rewrites a stopped node's column family into its final SST files. RocksDB would otherwise do so in the background
+/// after the restart, and could replace a damaged file with an intact copy.
+pub fn compact(data: &Path, family: &str) {
+    let (db, mut options) = (open(data), CompactOptions::default());
+    options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
+    let handle = db.cf_handle(family).expect("the column family exists");
+    db.compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
 }
 
 /// Damages the largest SST file of a family, a quarter of the way in. The node may be running.

@@ -9,7 +9,7 @@ use strowger_tests::daemon::run_subcommand;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::{binaries, customers};
 
-use crate::cluster::corruption::{corrupt_bytes, corrupt_sst, data_dir, forge, keys, open};
+use crate::cluster::corruption::{compact, corrupt_bytes, corrupt_sst, data_dir, forge, keys, open};
 use crate::cluster::disks::{wait_declared_down, wait_for_alarm};
 use crate::recording::failover::{AgentCall, enable_recording, get_recording, service_address_of, stored_path};
 
@@ -41,15 +41,17 @@ fn import(cluster: &Cluster, count: u64) {
     assert_eq!(code, 0, "{err}");
 }
 
-/// Exports the customers through these nodes. Returns the exit code and all output.
-fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
+/// Runs a command through these nodes only. Returns the exit code and all output.
+fn run_through(cluster: &Cluster, nodes: &[u64], arguments: &[&str]) -> (i32, String) {
     let urls: Vec<String> = nodes.iter().map(|node| cluster.api(*node).base().to_owned()).collect();
     // The CLI would also try the nodes that it remembers.
     let _ = std::fs::remove_file(cluster.dir().join("admin.token.nodes"));
-    let mut command = cluster.client();
-    command.args(["--api", &urls.join(","), "customer", "export"]);
-    let (code, out, err) = binaries::run(command.arg(cluster.dir().join("export.csv")));
+    let (code, out, err) = binaries::run(cluster.client().args(["--api", &urls.join(",")]).args(arguments));
     (code, out + &err)
+}
+
+fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
+    run_through(cluster, nodes, &["customer", "export", &cluster.dir().join("export.csv").display().to_string()])
 }
 
 fn doctor_check(cluster: &Cluster, check: &str) -> Value {
@@ -66,13 +68,14 @@ fn corrupt_sst_during_a_call_is_fenced_and_repaired() {
     import(&cluster, 3_000);
     assert_consistent(&cluster);
     // Let indexing finish before the restart. Afterwards it would load the customers' blocks into the cache, which
-    // would hide the corruption.
-    eventually(DEADLINE, "the reporting database is current", || {
-        let lag = cluster.api(node).metric("strowger_reporting_lag_seconds", &[]);
-        (lag? == 0.0).then_some(())
+    // would hide the corruption. The lag metric cannot tell: it is also 0 before the first batch.
+    eventually(DEADLINE, "the customers are indexed", || {
+        let query = "SELECT count(*) AS n FROM customers";
+        let (code, output) = run_through(&cluster, &[node], &["--output", "json", "query", query]);
+        (code == 0 && serde_json::from_str::<Value>(&output).ok()?[0]["n"] == 3_000).then_some(())
     });
     cluster.terminate(node);
-    // A restart flushes the write-ahead log into SST files.
+    compact(&data_dir(&cluster, node), "crm");
     cluster.restart(node);
     eventually(DEADLINE, "the node holds an address again", || {
         cluster.sip().iter().find(|address| cluster.holder(**address) == node)
