@@ -1,6 +1,6 @@
 //! API reads are linearizable on every node, and a node without quorum serves no personal data.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::json;
@@ -91,26 +91,34 @@ fn read(api: &Api, is_local: bool) -> Option<Operation> {
 fn record(apis: &[Api], round: usize, fault: impl FnOnce()) -> [Result<(), String>; 2] {
     let initial = format!("r{round}");
     eventually(DEADLINE, "the register is written", || write(&apis[0], initial.clone())?.ended);
-    let is_done = AtomicBool::new(false);
+    let (is_done, completed) = (AtomicBool::new(false), [0; 3].map(AtomicUsize::new));
     let [mut writes, reads, local_reads] = std::thread::scope(|scope| {
         let clients = [0, 1, 2].map(|kind| {
-            let is_done = &is_done;
+            let (is_done, completed) = (&is_done, &completed[kind]);
             Vec::from_iter(apis.iter().enumerate().map(|(node, api)| {
                 scope.spawn(move || {
                     let steps = (0..).take_while(|_| !is_done.load(Ordering::Relaxed));
                     let steps = steps.inspect(|_| std::thread::sleep(Duration::from_millis(30)));
-                    Vec::from_iter(steps.filter_map(|n| match kind {
+                    let operations = steps.filter_map(|n| match kind {
                         0 => write(api, format!("r{round}-{node}-{n}")),
                         _ => read(api, kind == 2),
+                    });
+                    Vec::from_iter(operations.inspect(|operation| {
+                        completed.fetch_add(operation.ended.is_some().into(), Ordering::Relaxed);
                     }))
                 })
             }))
         });
         fault();
+        // A busy machine takes longer to produce a history worth checking.
+        let started = Instant::now();
+        while completed.iter().any(|count| count.load(Ordering::Relaxed) <= 20) && started.elapsed() < DEADLINE {
+            std::thread::sleep(Duration::from_millis(100));
+        }
         is_done.store(true, Ordering::Relaxed);
         clients.map(|threads| Vec::from_iter(threads.into_iter().flat_map(|thread| thread.join().expect("no panic"))))
     });
-    assert!(reads.len() > 20 && writes.iter().filter(|write| write.ended.is_some()).count() > 20, "too few operations");
+    assert!(completed.iter().all(|count| count.load(Ordering::Relaxed) > 20), "too few operations: {completed:?}");
     println!("round {round}: {} writes, {} reads, {} local reads", writes.len(), reads.len(), local_reads.len());
     // A write of unknown outcome that nobody has read may never have happened, and would only widen the search.
     let is_read = |access: &Access| {
