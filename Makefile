@@ -110,9 +110,9 @@ test-long-install test-long-fuzz-api: test-long-%:
 	$(BUILD_DEBUG)
 	$(DEV) $(E2E) $(OF_PART)
 
+# The test builds its own optimised simulator for each planted bug.
 test-long-sim-bugs: test-long-%:
-	@packaging/setup.sh build
-	$(RUN) $(TESTS) --release -p strowger-sim --test sim --no-capture $(OF_PART)
+	$(DEV) $(TESTS) --workspace --tests --no-capture $(OF_PART)
 
 FUZZ_S ?= 300
 test-long-fuzz:
