@@ -26,6 +26,18 @@ const LOCATE: &str = "(element) => {
     const centre = [x + width / 2, y + height / 2];
     return element.contains(element.getRootNode().elementFromPoint(...centre)) ? centre : null;
 }";
+/// Swallows the next click if it misses the element, which happens when an update moves it after [`LOCATE`].
+const GUARD_CLICK: &str = "(element) => {
+    let hasMissed = false;
+    const guard = (event) => {
+        hasMissed = element?.isConnected === true && !event.composedPath().includes(element);
+        if (!hasMissed) return;
+        event.preventDefault();
+        event.stopImmediatePropagation();
+    };
+    addEventListener('click', guard, { capture: true, once: true });
+    window.finishClick = () => (removeEventListener('click', guard, true), hasMissed);
+}";
 const VIOLATIONS: &str = "axe.run().then(({ violations }) => violations
     .filter(({ impact }) => ['serious', 'critical'].includes(impact))
     .map(({ id, nodes }) => [id, nodes[0].html, nodes[0].failureSummary]))";
@@ -258,13 +270,18 @@ impl Browser {
 
     /// Clicks an element with the mouse, once it is visible and uncovered.
     pub fn click(&mut self, selector: &str) {
-        let script = format!("({LOCATE})({})", element(selector));
-        let point = poll_until(DEADLINE, || Some(self.eval(&script)).filter(Value::is_array));
-        let point = point.unwrap_or_else(|| panic!("cannot click {selector}:\n{}", self.text()));
-        for kind in ["mousePressed", "mouseReleased"] {
-            let params = json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
-            self.send_command("Input.dispatchMouseEvent", &params);
-        }
+        let element = element(selector);
+        let clicked = poll_until(DEADLINE, || {
+            let point = Some(self.eval(&format!("({LOCATE})({element})"))).filter(Value::is_array)?;
+            self.eval(&format!("({GUARD_CLICK})({element})"));
+            for kind in ["mousePressed", "mouseReleased"] {
+                let params = json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
+                self.send_command("Input.dispatchMouseEvent", &params);
+            }
+            // The click may have loaded another document.
+            (self.eval("window.finishClick?.()") != true).then_some(())
+        });
+        assert!(clicked.is_some(), "cannot click {selector}:\n{}", self.text());
     }
 
     /// Clicks a field and types into it.
