@@ -25,14 +25,19 @@ impl Core {
         self.transact(request.overriding(headers), server, timeout)
     }
 
-    /// Sends a request, retrying once with credentials if challenged. Returns the final response.
+    /// Sends a request, retrying with credentials if challenged. Returns the final response.
     pub fn transact(&self, request: Message, server: SocketAddr, timeout: Duration) -> Option<Message> {
         let response = self.send_request(request.clone(), server, timeout)?;
         if response.status() != Some(401) {
             return Some(response);
         }
         let request = self.authorize(request, &response)?;
-        self.send_request(request, server, timeout)
+        let response = self.send_request(request.clone(), server, timeout)?;
+        // RFC 7616 §3.3: a stale nonce calls for a retry, as after a service address has moved.
+        if !response.header("WWW-Authenticate").is_some_and(|challenge| challenge.contains("stale=true")) {
+            return Some(response);
+        }
+        self.send_request(self.authorize(request, &response)?, server, timeout)
     }
 
     /// The value of the Allow header.

@@ -1,6 +1,7 @@
 //! Disk faults in a running cluster: I/O errors, torn writes, log corruption, and lost or stale data. The node is
 //! fenced or recovers, and no acknowledged write is lost.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -241,8 +242,10 @@ fn call_rejected_during_a_disk_stall_never_rings() {
         cluster.terminate(follower);
         cluster.restart_with(follower, &environment);
     }
-    let address = eventually(DEADLINE, "the leader holds an address", || {
-        cluster.sip().iter().copied().find(|address| cluster.holder(*address) == node)
+    // Until then, an address of the leader may move back to a follower.
+    let address = eventually(DEADLINE, "each node holds an address", || {
+        let held = BTreeMap::from_iter(cluster.sip().iter().map(|address| (cluster.holder(*address), *address)));
+        (held.len() == 3).then(|| held[&node])
     });
     let [caller, callee] = ["1003", "1004"].map(|user| {
         let phone = Phone::new([127, 0, 0, 76].into(), user, &cluster.password(user), 440);
