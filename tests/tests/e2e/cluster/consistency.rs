@@ -8,7 +8,7 @@ use strowger_tests::api::Api;
 use strowger_tests::linearizability::{self, Access, Operation};
 use strowger_tests::netns_cluster::site::{FailoverMode, Site};
 use strowger_tests::netns_cluster::{NetnsCluster, service};
-use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::poll::{DEADLINE, eventually, poll_until};
 use strowger_tests::rng::SeededRng;
 
 use super::slow_nodes::SlowDisks;
@@ -92,6 +92,7 @@ fn record(apis: &[Api], round: usize, fault: impl FnOnce()) -> [Result<(), Strin
     let initial = format!("r{round}");
     eventually(DEADLINE, "the register is written", || write(&apis[0], initial.clone())?.ended);
     let (is_done, completed) = (AtomicBool::new(false), [0; 3].map(AtomicUsize::new));
+    let has_enough = || completed.iter().all(|count| count.load(Ordering::Relaxed) > 20);
     let [mut writes, reads, local_reads] = std::thread::scope(|scope| {
         let clients = [0, 1, 2].map(|kind| {
             let (is_done, completed) = (&is_done, &completed[kind]);
@@ -111,14 +112,11 @@ fn record(apis: &[Api], round: usize, fault: impl FnOnce()) -> [Result<(), Strin
         });
         fault();
         // A busy machine takes longer to produce a history worth checking.
-        let started = Instant::now();
-        while completed.iter().any(|count| count.load(Ordering::Relaxed) <= 20) && started.elapsed() < DEADLINE {
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        poll_until(DEADLINE, || has_enough().then_some(()));
         is_done.store(true, Ordering::Relaxed);
         clients.map(|threads| Vec::from_iter(threads.into_iter().flat_map(|thread| thread.join().expect("no panic"))))
     });
-    assert!(completed.iter().all(|count| count.load(Ordering::Relaxed) > 20), "too few operations: {completed:?}");
+    assert!(has_enough(), "too few operations: {completed:?}");
     println!("round {round}: {} writes, {} reads, {} local reads", writes.len(), reads.len(), local_reads.len());
     // A write of unknown outcome that nobody has read may never have happened, and would only widen the search.
     let is_read = |access: &Access| {
